@@ -24,7 +24,7 @@ consim_add_module(run
     inputs/build_version.cpp inputs/input_files.cpp inputs/phase_summary.cpp inputs/reference_run.cpp
     inputs/scenario_source.cpp inputs/stored_run.cpp
     assembly/assemble.cpp assembly/client_results.cpp assembly/client_rounds.cpp assembly/federated.cpp
-    assembly/limits.cpp assembly/machine.cpp
+    assembly/federated_notes.cpp assembly/limits.cpp assembly/machine.cpp
     assembly/membership.cpp assembly/memory_budget.cpp assembly/methods.cpp assembly/network.cpp
     assembly/ordered_tests.cpp assembly/phases.cpp assembly/private_state.cpp assembly/tied_names.cpp
     resume/branches.cpp resume/checkpoints.cpp resume/extension.cpp resume/numerics.cpp

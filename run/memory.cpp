@@ -77,7 +77,7 @@ std::int64_t rows_of_phase(const scenarios::Scenario& scenario, const Assembly& 
   config.calls_functions = false;
   config.in_lock_step = attacks_in_lock_step(scenario);
   if (parts.clients_take_turns) config.client = [](sim::NodeId node, std::int64_t) { return node; };
-  auto rule = sim::make_rule(phase.algorithm.rule, config.variables);
+  auto rule = scenarios::make_rule(phase.algorithm, config.variables);
   config.plan.steps =
       std::min({parts.end_of(index) - phase.start, 2 * std::int64_t{rule->period()} + 1,
                 std::max<std::int64_t>(2, kMaxRehearsedSteps / cluster.nodes)});
@@ -91,7 +91,8 @@ std::int64_t rows_of_phase(const scenarios::Scenario& scenario, const Assembly& 
                                                    sim::AsyncGossip::Config{.steps = steps});
   else
     algorithm = std::make_unique<sim::Gossip>(
-        std::move(rule), mixing, sim::Gossip::Config{.steps = {0, steps}, .agreement = rounds});
+        std::move(rule), mixing,
+        sim::Gossip::Config{.steps = {0, steps}, .agreement = rounds, .rounds = parts.rounds});
   const StandIn learner(cluster.nodes);
   sim::Swarm swarm(learner, config);
   MeasureEachStep observer(swarm);

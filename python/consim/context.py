@@ -1,10 +1,10 @@
-"""Tells the user's functions their hyperparameters, and for which node and step they are called."""
+"""Tells the user's functions their hyperparameters, and for which node, round and step they are called."""
 
 from __future__ import annotations
 
 import copy
 import inspect
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from consim import _engine
@@ -18,6 +18,10 @@ class Context:
     Functions for `step=`, `loss=` and `optimizer=` can read all attributes. Those for `model=`, `scheduler=` and
     `rule=` serve all nodes, so they can read only `params`.
 
+    A model or a loss module may also have the methods `on_round_start(self, context)` and
+    `on_round_end(self, context)`. They run on each node's copy, without gradients, before a client's first local step
+    of a round and after its last one, and may change parameters, buffers and attributes.
+
     Attributes:
         params: The run's hyperparameters, from `params=` or the scenario's table `[params]`. They are read-only.
 
@@ -27,9 +31,10 @@ class Context:
         ...     return model(batch).mean() + weight * model.weight.square().sum()
     """
 
-    def __init__(self, params: Mapping[str, Any]) -> None:
+    def __init__(self, params: Mapping[str, Any], rounds: Callable[[], _engine.Rounds | None] = lambda: None) -> None:
         self.params = params
         self._place: tuple[int, int, int] | None = None
+        self._rounds = rounds  # trial steps come before the rounds are known, and count as rounds of one step
 
     @property
     def node(self) -> int | None:
@@ -46,9 +51,37 @@ class Context:
         """The number of steps before this step or evaluation."""
         return self._at(2)
 
-    def _at(self, index: int) -> int:
+    @property
+    def round(self) -> int:
+        """The number of rounds before this step or evaluation. A round is the algorithm's period or local epochs."""
+        step, rounds = self._at(2, "round"), self._rounds()
+        return rounds.at(step)[0] if rounds else 0
+
+    @property
+    def round_step(self) -> int | None:
+        """The index of this step among the client's local steps of the round. It is None if `client` is."""
+        turn = self._turn("round_step")
+        return min(turn.round_step, turn.round_steps - 1) if turn else None if self.client is None else 0
+
+    @property
+    def round_steps(self) -> int | None:
+        """The number of the client's local steps in the round. It is None if `client` is."""
+        turn = self._turn("round_steps")
+        return turn.round_steps if turn else None if self.client is None else 1
+
+    @property
+    def samples(self) -> int | None:
+        """The size of the client's training set. It is None if `client` is."""
+        turn = self._turn("samples")
+        return turn.samples if turn else None if self.client is None else 1
+
+    def _turn(self, name: str) -> _engine.Turn | None:
+        client, rounds = self._at(1, name), self._rounds()
+        return rounds.turn(client, self.step) if rounds and client >= 0 else None
+
+    def _at(self, index: int, name: str = "") -> int:
         if self._place is None:
-            name = ("node", "client", "step")[index]
+            name = name or ("node", "client", "step")[index]
             raise _engine.InputError(f"context.{name} is unknown in a call for all nodes; read it in step=")
         return self._place[index]
 

@@ -29,6 +29,8 @@ _RESERVED = (
 )
 # Hooks that 0.1.0 lacks. It rejects their names as typos, so no rule has such a method for another purpose.
 _NEW_HOOKS = ("skip_exchanges", "receive_all")
+# Hooks whose names an existing rule may use for its helpers.
+ROUND_HOOKS = ("on_round_start", "on_round_end")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -82,7 +84,8 @@ class Rule:
             times the size of the parameters that match the patterns in `include` but not `exclude`, plus `bytes`.
             With client sampling, `"client"` instead of a compressor makes a variable belong to the client, which finds
             it as it left it in its last round. `"node"` confirms that the node's next client is meant to inherit it.
-        period: Every `period`-th step is periodic; see `exchanges` and `Step.periodic`.
+        period: The number of steps in a round, the last of which is periodic; see `exchanges`. The scenario keys
+            `algorithm.period` and `algorithm.local_epochs` replace it, and the other keys of a round apply too.
         mixing: How a node combines its variables with those it receives. `"weights"`: v_i ← Σ_j w_ij v_j.
             `"push_sum"`: for directed graphs, with the push-sum weight in `Step.weight`. `"relay_sums"`: RelaySum over
             a tree, whose messages carry the variable `relayed_sum`. A dict selects robust aggregation of `x`, such as
@@ -143,7 +146,7 @@ class Rule:
 
         Args:
             first: Whether the step is the first of its phase.
-            periodic: Whether the step is the last of `period` steps.
+            periodic: Whether the step is the last of a round.
 
         Returns:
             The exchanges in order; empty for a step without communication. By default, one gossip exchange of `x`.
@@ -174,6 +177,22 @@ class Rule:
                     f"{owners[current.index(True)].__name__}.skip_exchanges; use skip_exchanges in both"
                 )
         return False
+
+    def on_round_start(self, step: Step, out: Outbox) -> None:
+        """Runs before a client's first local step of a round, when `x` is the model that the client has received.
+
+        Args:
+            step: The first step of the round.
+            out: The queue of operations on the node's variables.
+        """
+
+    def on_round_end(self, step: Step, out: Outbox) -> None:
+        """Runs after a client's last `adapt` of a round, before the exchanges that follow it.
+
+        Args:
+            step: The last step of the round.
+            out: The queue of operations on the node's variables.
+        """
 
     def prepare(self, step: Step, out: Outbox) -> None:
         """Runs before the node computes its gradient. It may move `x`, at which the gradient is evaluated.
@@ -265,6 +284,26 @@ def _receives_all(rule: Rule) -> bool:
     """Whether a subclass of Rule overrides `receive_all`. A mixin's method of that name is not a hook."""
     kinds = [kind for kind in type(rule).__mro__ if issubclass(kind, Rule) and kind is not Rule]
     return any(callable(vars(kind).get("receive_all")) for kind in kinds)
+
+
+def _round_hook(rule: Rule, name: str) -> Callable[[Step, Outbox], None] | None:
+    """Returns the override of one of ROUND_HOOKS, or None. The engine calls this."""
+    method = getattr(rule, name)
+    is_override = inspect.ismethod(method) and method.__func__ is not getattr(Rule, name)
+    return method if is_override and not _is_helper(type(rule), name) else None
+
+
+def unused_round_hooks(rule: Rule) -> list[str]:
+    """Returns notes on methods that look like hooks for a round, but that consim doesn't call."""
+    kind, notes = type(rule), []
+    names = {name for base in kind.__mro__ if base is not Rule for name, one in vars(base).items() if callable(one)}
+    for name in sorted(names):
+        if name in ROUND_HOOKS and _is_helper(kind, name):
+            notes.append(f"rule: consim doesn't call {name}, since another method of the rule does")
+        elif name not in ROUND_HOOKS and not name.startswith("_") and not _is_helper(kind, name):
+            for meant in difflib.get_close_matches(name, ROUND_HOOKS, 1, 0.55):
+                notes.append(f"rule: {name} is never called; did you mean {meant}?")
+    return notes
 
 
 def _skip_hook(rule: Rule) -> Callable[[Step], bool] | None:

@@ -258,7 +258,8 @@ class Work:
         if self.model is None and self.rule is None:
             return self
         keys = what["scenario"], what["file"], what["set"]
-        clients = _engine.clients_of(*keys) if self.model is not None and isinstance(self.train, list) else 0
+        is_listed = self.model is not None and isinstance(self.train, list)
+        clients = _engine.clients_of(*keys, self.rule is not None) if is_listed else 0
         return self.for_params(_engine.params_of(*keys), clients).for_seed(_engine.seed_of(*keys))
 
     @property

@@ -55,12 +55,15 @@ std::string string_at(const description::Value& root, const std::string& key) {
   return text == nullptr ? "" : *text;
 }
 
+[[noreturn]] void reject_kind(const std::string& kind) {
+  throw base::InputError({.key = "algorithm.kind",
+                          .what = "found \"" + kind + "\" although rule= is given",
+                          .allowed = "remove one of them"});
+}
+
 void reject_other_algorithm(const description::Value& root) {
   const std::string kind = string_at(root, "algorithm.kind");
-  if (!kind.empty() && kind != "given")
-    throw base::InputError({.key = "algorithm.kind",
-                            .what = "found \"" + kind + "\" although rule= is given",
-                            .allowed = "remove one of them"});
+  if (!kind.empty() && kind != "given") reject_kind(kind);
 }
 
 // Selects the first `train_samples` of the caller's samples, or all of them.
@@ -117,6 +120,17 @@ std::vector<std::string> missing_workload(const description::Value& root) {
   }
   if (has_model && string_at(root, "workload.model") != "given") warn(kModelIsReplaced);
   return {"workload.dataset=\"given\"", "workload.model=\"given\""};
+}
+
+// Returns the override that gives a custom rule its keys. A table with `order` is one of dsgd, the
+// default, which the rule replaces later.
+std::vector<std::string> missing_kind(const description::Value& root) {
+  const description::Value* table = description::find_value(root, "algorithm");
+  if ((table != nullptr && table->get<description::Table>() == nullptr) ||
+      description::find_value(root, "algorithm.kind") != nullptr ||
+      description::find_value(root, "algorithm.order") != nullptr)
+    return {};
+  return {"algorithm.kind=\"given\""};
 }
 
 Scenario parsed(const RunRequest& request, const std::vector<std::string>& settings) {
@@ -177,6 +191,17 @@ std::vector<std::string> given_workload(const std::string& text, const std::stri
   return missing_workload(description::parse_document(text, file));
 }
 
+std::vector<std::string> given_algorithm(const std::string& text, const std::string& file) {
+  return missing_kind(description::parse_document(text, file));
+}
+
+std::vector<std::string> settings_with_rule(const RunRequest& request,
+                                            std::vector<std::string> settings) {
+  for (std::string& setting : missing_kind(document_of(request, settings)))
+    settings.push_back(std::move(setting));
+  return settings;
+}
+
 std::vector<std::string> settings_with_workload(const RunRequest& request) {
   std::vector<std::string> settings = given_workload(request.text, request.file);
   settings.insert(settings.end(), request.settings.begin(), request.settings.end());
@@ -203,8 +228,9 @@ std::uint64_t seed_of(const RunRequest& request) {
   return seed == nullptr || *seed < 0 ? Scenario().seed : static_cast<std::uint64_t>(*seed);
 }
 
-int clients_of(const RunRequest& request) try {
-  return clients(parsed(request, settings_with_workload(request)));
+int clients_of(const RunRequest& request, bool has_rule) try {
+  const std::vector<std::string> settings = settings_with_workload(request);
+  return clients(parsed(request, has_rule ? settings_with_rule(request, settings) : settings));
 } catch (const base::InputError& error) {
   throw for_python(error);
 }
@@ -218,8 +244,9 @@ nb::dict params_of(const RunRequest& request) {
 
 Scenario scenario_of(const RunRequest& request) {
   const bool has_model = !request.given.task.is_none();
-  const std::vector<std::string> settings =
+  std::vector<std::string> settings =
       has_model ? settings_with_workload(request) : request.settings;
+  if (!request.given.rule.is_none()) settings = settings_with_rule(request, std::move(settings));
   Scenario scenario = parsed_with_notes(request, settings);
   const description::Value written = document_of(request, settings);
   if (!request.given.rule.is_none()) reject_other_algorithm(written);
@@ -261,11 +288,18 @@ void put(const Given& given, Scenario& scenario, bool has_rate_key) {
     put_rule({labels[2], std::make_shared<PythonRule>(given.rule), labels[3]}, scenario);
 }
 
-void put_rule(const sim::GivenRule::Config& rule, Scenario& scenario) {
+void put_rule(sim::GivenRule::Config rule, Scenario& scenario) {
+  const scenarios::AlgorithmConfig& replaced = scenario.algorithm;
+  if (!std::holds_alternative<sim::GivenRule::Config>(replaced.rule) &&
+      round_of(replaced) != sim::RoundConfig{})
+    reject_kind(sim::rule_name(replaced.rule));
+  if (const std::uint32_t period = sim::rule_of(rule)->period(); period > 1)
+    rule.rule_period = period;
   scenario.algorithm.rule = rule;
   for (scenarios::Phase& phase : scenario.phase)
     if (phase.algorithm && std::holds_alternative<sim::GivenRule::Config>(phase.algorithm->rule))
       phase.algorithm->rule = rule;
+  resolve_rounds(scenario);
 }
 
 run::Task task_of(const Scenario& scenario, const Given& given, const std::string& device) {
@@ -283,9 +317,13 @@ run::Task task_of(const Scenario& scenario, const Given& given, const std::strin
       [listed = sim::DeclaredSize{.include = state.tensors}](const std::string& name) {
         return !listed.include.empty() && listed.selects(name);
       };
+  bool averages_buffers = false;
+  for (std::size_t i = 0; i < phases_run(scenario); ++i)
+    averages_buffers |= round_of(algorithm_of(scenario, i)).average_buffers;
   call(given.runner.attr("configure"), scenario.optimizer.learning_rate.peak,
        scenario.cluster.step_time.has_value(), nb::cpp_function(is_private),
-       state.attributes ? nb::cast(state.has_attributes()) : nb::none());
+       state.attributes ? nb::cast(state.has_attributes()) : nb::none(),
+       clients(scenario) > nodes(scenario.topology), averages_buffers);
   const bool uses_test = workload.validation_samples == 0 || given.keeps_test;
   std::string note = uses_test ? note_on_tests(scenario.run, given.task) : "";
   try {

@@ -58,10 +58,15 @@ std::vector<std::string> given_workload(const std::string& text, const std::stri
 /// Returns the caller's overrides, surrounded by those that complete the workload. These are
 /// repeated afterwards because the caller's may replace the workload table.
 std::vector<std::string> settings_with_workload(const RunRequest& request);
+/// Returns the overrides that give the table [algorithm] the keys of a custom rule.
+std::vector<std::string> given_algorithm(const std::string& text, const std::string& file);
+/// Returns `settings`, followed by these overrides.
+std::vector<std::string> settings_with_rule(const RunRequest& request,
+                                            std::vector<std::string> settings);
 /// Returns the seed of the run. For an invalid one, which scenario_of() rejects, it is the default.
 std::uint64_t seed_of(const RunRequest& request);
 /// Returns the number of clients, or else nodes, of a run with a custom model. Throws InputError.
-int clients_of(const RunRequest& request);
+int clients_of(const RunRequest& request, bool has_rule);
 /// Returns the table [params] as a dict. scenario_of() validates it.
 nb::dict params_of(const RunRequest& request);
 /// Parses the scenario and inserts the caller's objects. Throws InputError. Requires the GIL.
@@ -70,7 +75,7 @@ scenarios::Scenario scenario_of(const RunRequest& request);
 /// model a scenario with a neural network workload. For `has_rate_key`, see put_optimizer().
 void put(const Given& given, scenarios::Scenario& scenario, bool has_rate_key = false);
 /// Makes the rule the scenario's algorithm, and that of each phase whose kind is "given".
-void put_rule(const sim::GivenRule::Config& rule, scenarios::Scenario& scenario);
+void put_rule(sim::GivenRule::Config rule, scenarios::Scenario& scenario);
 /// Returns the training task: the caller's model, or else the scenario's built-in one.
 run::Task task_of(const scenarios::Scenario& scenario, const Given& given,
                   const std::string& device);

@@ -169,13 +169,15 @@ class RuleAdapter final : public sim::Rule {
       receive_all_ = rule_.attr("receive_all");
     const nb::object hook = rule_module().attr("_skip_hook")(rule_);
     if (!hook.is_none()) skip_exchanges_ = hook;
+    round_start_ = round_hook("on_round_start");
+    round_end_ = round_hook("on_round_end");
     check_exchanges();
     instances.attr("watch")(rule_);
   }
   ~RuleAdapter() override {
     const nb::gil_scoped_acquire lock;
-    for (nb::object* one :
-         {&skip_exchanges_, &mixed_, &receive_, &receive_all_, &adapt_, &prepare_, &rule_})
+    for (nb::object* one : {&round_start_, &round_end_, &skip_exchanges_, &mixed_, &receive_,
+                            &receive_all_, &adapt_, &prepare_, &rule_})
       one->reset();
   }
   RuleAdapter(const RuleAdapter&) = delete;
@@ -209,6 +211,12 @@ class RuleAdapter final : public sim::Rule {
     };
   }
 
+  void on_round_start(const RuleStep& step, Outbox& outbox) const override {
+    if (round_start_) call_rule(round_start_, kRoundStart, outbox, step);
+  }
+  void on_round_end(const RuleStep& step, Outbox& outbox) const override {
+    if (round_end_) call_rule(round_end_, kRoundEnd, outbox, step);
+  }
   void prepare(const RuleStep& step, Outbox& outbox) const override {
     if (prepare_) call_rule(prepare_, kPrepare, outbox, step);
   }
@@ -237,6 +245,8 @@ class RuleAdapter final : public sim::Rule {
 
  private:
   static constexpr std::uint64_t kPrepare = 0, kAdapt = 1, kReceive = 2, kMixed = 3, kHooks = 4;
+  // Only the hooks for messages and exchanges add multiples of kHooks, so these are free.
+  static constexpr std::uint64_t kRoundStart = kPrepare + kHooks, kRoundEnd = kAdapt + kHooks;
 
   static std::size_t place(const sim::StepKind& kind) {
     return (kind.first ? 2u : 0u) + (kind.periodic ? 1u : 0u);
@@ -294,11 +304,17 @@ class RuleAdapter final : public sim::Rule {
     return rule_.type().attr(name).is(base) ? nb::object() : nb::object(rule_.attr(name));
   }
 
+  nb::object round_hook(const char* name) const {
+    const nb::object hook = rule_module().attr("_round_hook")(rule_, name);
+    return hook.is_none() ? nb::object() : hook;
+  }
+
   template <class... Arguments>
   nb::object call_hook(const nb::object& method, std::uint64_t hook, const RuleStep& step,
                        const Arguments&... more) const {
     running_hook() = {*use_, step, hook, 0, running_hook().messages};
     nb::object result = call(method, step, more...);
+    running_hook().step.rounds.reset();
     *use_ = running_hook().use;
     return result;
   }
@@ -311,7 +327,8 @@ class RuleAdapter final : public sim::Rule {
   }
 
   std::shared_ptr<OptimizerUse> use_;
-  nb::object rule_, prepare_, adapt_, receive_, receive_all_, mixed_, skip_exchanges_;
+  nb::object rule_, prepare_, adapt_, receive_, receive_all_, mixed_, skip_exchanges_, round_start_,
+      round_end_;
   sim::VariableSet variables_;
   std::uint32_t period_ = 1;
   bool decays_parameters_ = false, needs_new_statistics_ = false;

@@ -241,6 +241,41 @@ auto of_rate(auto member) {
   };
 }
 
+void bind_round(nb::class_<RuleStep>& type) {
+  type.def_prop_ro("round", &RuleStep::round, "Index of the round in the run, from 0.")
+      .def_prop_ro(
+          "round_step",
+          [](const RuleStep& step) {
+            const sim::Turn turn = step.turn();
+            return std::min(turn.done, turn.steps - 1);
+          },
+          "Index of the client's current or last local step within the round, from 0.")
+      .def_prop_ro(
+          "round_steps", [](const RuleStep& step) { return step.turn().steps; },
+          "Number of the client's local steps in the round.")
+      .def_prop_ro(
+          "client", [](const RuleStep& step) { return step.turn().client; },
+          "Index of the client that the node runs. Without client sampling, it equals `node`.")
+      .def_prop_ro(
+          "samples", [](const RuleStep& step) { return step.turn().samples; },
+          "Size of the client's training set.")
+      .def_prop_ro(
+          "share",
+          [](const RuleStep& step) {
+            const std::vector<sim::Participant> all = step.participants();
+            const auto own = std::ranges::find(all, step.turn().client, &sim::Turn::client);
+            return own == all.end() ? 0.0 : own->share;
+          },
+          "The client's weight in an exact average, as `algorithm.weights` sets it. The shares "
+          "of a round sum to 1.")
+      .def_prop_ro("participants", &RuleStep::participants,
+                   "The clients of the round, each with `client`, `samples`, `round_steps` and "
+                   "`share`.")
+      .def_prop_ro(
+          "clients", [](const RuleStep& step) { return step.rounds->config().clients; },
+          "Total number of clients, sampled or not.");
+}
+
 void bind_step(nb::module_& module) {
   nb::class_<RuleStep> type(module, "Step", "Read-only information about a node's current step.");
   type.def_ro("node", &RuleStep::node, "Index of the node, from 0.")
@@ -250,7 +285,7 @@ void bind_step(nb::module_& module) {
           "Whether this is the first step of its phase.")
       .def_prop_ro(
           "periodic", [](const RuleStep& step) { return step.kind.periodic; },
-          "Whether this is the last of `Rule.period` steps.")
+          "Whether this is the client's last local step of the round.")
       .def_prop_ro("learning_rate", of_rate(&RuleStep::learning_rate),
                    "Learning rate η of this step.")
       .def_prop_ro("last_learning_rate", of_rate(&RuleStep::last_rate),
@@ -270,6 +305,7 @@ void bind_step(nb::module_& module) {
            "calls return the same number.")
       .def("shared_random", &RuleStep::shared_random, "k"_a = 0,
            "Like `random`, but identical on all nodes.");
+  bind_round(type);
   keep_former_names(type, {{"per_rate", "div_lr"},
                            {"per_last_rate", "div_last_lr"},
                            {"change_of_rate", "lr_ratio"},

@@ -254,7 +254,12 @@ void bind_scenario_keys(nb::module_& module) {
   };
   bind("seed_of", seed_of);
   bind("params_of", params_of);
-  bind("clients_of", clients_of);
+  module.def(
+      "clients_of",
+      [](nb::handle scenario, const std::string& file, const nb::dict& set, bool has_rule) {
+        return clients_of(request_of(scenario, file, set), has_rule);
+      },
+      "scenario"_a, "file"_a, "set"_a, "has_rule"_a = false);
   module.def("labels_in", &labels_in, "scenario"_a);
   module.def("toml", &text_of, "scenario"_a);
   module.def("is_result_file", &run::is_result_file, "file"_a);

@@ -20,9 +20,11 @@ using run::StudyOptions;
 
 // `request.given.rule` is the caller's rule, or None. The sweep inserts the caller's other objects.
 run::StudySubject subject_of(const RunRequest& request, bool has_model) {
-  run::StudySubject subject =
-      run::load_study_subject({request.file.empty() ? "scenario" : request.file, request.text},
-                              has_model ? settings_with_workload(request) : request.settings);
+  std::vector<std::string> settings =
+      has_model ? settings_with_workload(request) : request.settings;
+  if (!request.given.rule.is_none()) settings = settings_with_rule(request, std::move(settings));
+  run::StudySubject subject = run::load_study_subject(
+      {request.file.empty() ? "scenario" : request.file, request.text}, settings);
   if (request.given.rule.is_none()) return subject;
   const auto rule = std::make_shared<PythonRule>(request.given.rule);
   put_rule({rule->name(), rule}, subject.scenario);

@@ -247,12 +247,16 @@ void bind_sweep(nb::module_& module) {
           [](Sweep* place, const std::string& file, std::optional<std::string> text,
              std::optional<std::string> base_text, const std::string& folder, const nb::dict& set,
              const nb::dict& params, nb::object parts_of, bool has_model, bool retry_failed,
-             bool overwrite, const run::Study* study) {
+             bool overwrite, const run::Study* study, bool has_rule) {
             scenarios::SweepRequest sweep{.file = file, .directory = folder};
             sweep.overrides = settings_of(set);
-            sweep.complete_base = [has_model, own = settings_of(params)](const auto& base) {
+            sweep.complete_base = [has_model, has_rule,
+                                   own = settings_of(params)](const auto& base) {
               auto changes = has_model ? given_workload(base.text, base.file.string())
                                        : std::vector<std::string>();
+              if (has_rule)
+                for (std::string& one : given_algorithm(base.text, base.file.string()))
+                  changes.push_back(std::move(one));
               changes.insert(changes.end(), own.begin(), own.end());
               return changes;
             };
@@ -262,7 +266,8 @@ void bind_sweep(nb::module_& module) {
                               {.retry_failed = retry_failed, .replace_others = overwrite}, study);
           },
           "file"_a, "text"_a.none(), "base_text"_a.none(), "folder"_a, "set"_a, "params"_a,
-          "parts_of"_a.none(), "has_model"_a, "retry_failed"_a, "overwrite"_a, "study"_a.none())
+          "parts_of"_a.none(), "has_model"_a, "retry_failed"_a, "overwrite"_a, "study"_a.none(),
+          "has_rule"_a = false)
       .def_prop_ro("is_tuning", &Sweep::is_tuning)
       .def("notes", &Sweep::notes)
       .def("begin_stage", &Sweep::begin_stage)

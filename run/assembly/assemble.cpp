@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <utility>
 
 #include "base/errors.h"
@@ -33,7 +34,7 @@ std::vector<sim::OptimizerChange> optimizer_changes(const Scenario& scenario,
   std::vector<sim::OptimizerChange> changes;
   for (std::size_t i = 0; i < phases.size(); ++i) {
     const Phase phase = scenario.phase.empty() ? Phase() : scenario.phase[i];
-    const bool decays = sim::rule_of(phases[i].algorithm.rule)->decays_parameters();
+    const bool decays = rule_of(phases[i].algorithm)->decays_parameters();
     if (changes.empty() && !phase.optimizer && !decays) continue;
     const OptimizerConfig own = optimizer_of(phase, scenario.optimizer);
     changes.push_back({.start = phases[i].start,
@@ -58,7 +59,7 @@ std::int64_t planned_steps(const RunConfig& run, std::int64_t steps_per_epoch) {
   const std::int64_t steps = run.steps ? *run.steps : *run.epochs * steps_per_epoch;
   if (steps > kMaxSteps)
     throw base::InputError(
-        base::Problem{.key = run.steps ? "run.steps" : "run.epochs",
+        base::Problem{.key = length_key(run),
                       .what = fmt::format("{} steps are too many", steps),
                       .allowed = fmt::format("expected at most {} steps", kMaxSteps)});
   return steps;
@@ -110,16 +111,17 @@ void add_clients(const Scenario& scenario, Assembly& parts) {
   parts.clients_take_turns = parts.clients > nodes(scenario.topology);
   parts.has_private_state = !state.tensors.empty() || state.has_attributes();
   resolve_local_epochs(scenario, parts);
-  parts.rounds = std::make_shared<sim::Rounds>(rounds_of(parts));
+  parts.rounds = std::make_shared<sim::Rounds>(rounds_of(scenario, parts));
   parts.private_columns = checked_private_columns(scenario, parts);
   check_federated(scenario, parts);
   if (scenario.run.timing_only) return;
   parts.shard_sizes = unequal_shard_sizes(parts);
   if (!parts.machine.learner) return;
+  parts.machine.learner->use_rounds(parts.rounds);
   parts.plan.evaluated_clients = evaluated_clients(scenario, parts);
   if (!parts.clients_take_turns) return;
   parts.machine.learner = models::on_nodes(std::move(parts.machine.learner),
-                                           nodes(scenario.topology), sampler_of(parts));
+                                           nodes(scenario.topology), sampler_of(scenario, parts));
 }
 
 Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& topologies,
@@ -160,7 +162,7 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
 sim::BackendOptions backend_options(const Assembly& parts, const sim::Variables& variables) {
   sim::BackendOptions options;
   for (const PhaseParts& phase : parts.phases) {
-    options.is_synchronous &= !sim::is_asynchronous(sim::rule_of(phase.algorithm.rule)->mixing());
+    options.is_synchronous &= !sim::is_asynchronous(rule_of(phase.algorithm)->mixing());
     options.folds_in_order |=
         std::holds_alternative<sim::GivenRule::Config>(phase.algorithm.rule) ||
         std::holds_alternative<sim::FromLibrary::Config>(phase.algorithm.rule);
@@ -221,13 +223,6 @@ std::vector<Interval> intervals(const Assembly& parts, const Stretch& phases,
   return all;
 }
 
-sim::AverageWeight samples_of_client(const Assembly& parts) {
-  return
-      [client = client_of(parts), sizes = parts.shard_sizes](base::NodeId node, std::int64_t step) {
-        return static_cast<double>(sizes[static_cast<std::size_t>(client(node, step))]);
-      };
-}
-
 sim::Gossip::Config gossip_config(const Assembly& parts, const Stretch& phases) {
   const PhaseParts& phase = parts.phases[phases.first];
   const auto end = static_cast<std::uint32_t>(parts.end_of(phases.last));
@@ -241,9 +236,13 @@ sim::Gossip::Config gossip_config(const Assembly& parts, const Stretch& phases) 
       .seed = parts.machine.cluster.seed,
       .clients_take_turns = parts.clients_take_turns,
       .quorum = {phase.algorithm.quorum, phase.algorithm.grace},
-      .skips = skipped_steps(parts)};
+      .rounds = parts.rounds,
+      .calls_round_hooks =
+          parts.machine.learner && parts.machine.learner->layout().has_round_hooks};
+  if (!parts.machine.client_batches.empty())
+    config.skips = std::bind_front(&sim::Rounds::skips, parts.rounds);
   if (weights_by_samples(phase) && !parts.shard_sizes.empty())
-    config.weight = samples_of_client(parts);
+    config.weight = std::bind_front(&sim::Rounds::weight, parts.rounds);
   std::ranges::copy_if(
       parts.optimizer_changes, std::back_inserter(config.changes),
       [&](const sim::OptimizerChange& one) { return phase.start < one.start && one.start < end; });
@@ -255,9 +254,14 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
                     sim::Phases::Algorithms& all) {
   const PhaseParts& phase = parts.phases[phases.first];
   sim::Gossip::Config config = gossip_config(parts, phases);
-  auto rule = sim::make_rule(phase.algorithm.rule, variables);
+  auto rule = make_rule(phase.algorithm, variables);
   const topologies::MixingSequence mixing = sim::matrices_of(*rule, *phase.topology);
-  config.has_client_variables = variables.of_clients().size() > 0 || parts.has_private_state;
+  // An average that ends each round already orders the updates of a client's optimizer.
+  const bool moves_optimizers =
+      round_of(phase.algorithm).optimizer_state == sim::OptimizerState::kClient &&
+      !rule->averages_for_next_clients();
+  config.has_client_variables =
+      variables.of_clients().size() > 0 || parts.has_private_state || moves_optimizers;
   if (sim::is_asynchronous(rule->mixing())) {
     all.push_back(std::make_unique<sim::AsyncGossip>(
         std::move(rule), mixing,
@@ -277,7 +281,7 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
     own.begins_with_others = one.begins_with_others;
     if (one.begins_with_others) own.newcomers = newcomers(members, one.steps.begin);
     const auto some = sim::matrices_of(*rule, topology_among(*phase.topology, own.members));
-    all.push_back(std::make_unique<sim::Gossip>(sim::make_rule(phase.algorithm.rule, variables),
+    all.push_back(std::make_unique<sim::Gossip>(make_rule(phase.algorithm, variables),
                                                 on_places(some, own.members, mixing.nodes()), own));
   }
 }
@@ -323,7 +327,7 @@ sim::MessageSizes message_sizes(const Assembly& parts, const sim::Variables& var
   const sim::PrivateColumns& own = parts.private_columns;
   if (!own.parameters.empty()) send_all_but(sim::kModel, layout.dimension, own.parameters);
   variables.buffers().for_each(
-      [&](sim::Variable variable) { send_all_but(variable, layout.buffers, own.buffers); });
+      [&](sim::Variable variable) { send_all_but(variable, layout.buffers, own.unsent_buffers); });
   return sizes;
 }
 
@@ -338,8 +342,7 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
   workers.own = learner.workers_for(threads.own);
   std::vector<sim::WatchedGradients> watched;
   for (const PhaseParts& phase : parts.phases) watched.push_back({phase.start, phase.gradients});
-  std::function<base::NodeId(base::NodeId, std::int64_t)> client;
-  if (parts.clients_take_turns) client = client_of(parts);
+  auto client = parts.rounds->config().client;
   sim::ClientStates::Config states = client_states(parts);
   states.client = client;
   if (client) states.variables = variables.of_clients();

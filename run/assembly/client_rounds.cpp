@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <limits>
 #include <utility>
 #include <variant>
@@ -17,45 +18,56 @@ namespace {
 
 constexpr std::int64_t kMaxStoredClients = std::int64_t{1} << 22;  // over all rounds
 
-std::vector<models::ClientSampler::Rounds> round_lengths(const Assembly& parts) {
-  std::vector<models::ClientSampler::Rounds> all;
-  for (std::size_t i = 0; i < parts.phases.size(); ++i)
-    if (const PhaseParts& phase = parts.phases[i]; i == 0 || !continues(parts, i))
-      all.push_back({phase.start, sim::rule_of(phase.algorithm.rule)->period()});
-  return all;
+// Rounds restart with each stretch of phases, and with each change of membership.
+std::vector<sim::Rounds::Span> spans_of(const Assembly& parts, bool are_shards_unequal) {
+  const sim::Cluster& cluster = parts.machine.cluster;
+  const std::vector<std::int64_t> changes = sim::Members(cluster.nodes, cluster.stays).changes();
+  std::vector<sim::Rounds::Span> spans;
+  for (std::size_t i = 0; i < parts.phases.size(); ++i) {
+    const PhaseParts& phase = parts.phases[i];
+    const auto add = [&, period = rule_of(phase.algorithm)->period()](std::int64_t start) {
+      const bool is_weighted = round_of(phase.algorithm).weights == sim::ClientWeights::kSamples;
+      if (spans.empty() || spans.back().start < start)
+        spans.push_back({start, period, is_weighted && are_shards_unequal});
+    };
+    if (i == 0 || !continues(parts, i)) add(phase.start);
+    for (const std::int64_t change : changes)
+      if (phase.start <= change && change < parts.end_of(i)) add(change);
+  }
+  return spans;
 }
 
-// Calls visit(begin, end, period) for each span of equally long rounds within the first steps.
-template <class Visit>
-void for_each_span(const Assembly& parts, std::int64_t steps, const Visit& visit) {
-  const auto spans = round_lengths(parts);
-  for (std::size_t i = 0; i < spans.size() && spans[i].start < steps; ++i)
-    visit(spans[i].start, i + 1 < spans.size() ? std::min(steps, spans[i + 1].start) : steps,
-          spans[i].steps);
+// If the data are partitioned again in every epoch, all clients have the same number.
+std::vector<std::int64_t> samples_of_clients(const Scenario& scenario, const Assembly& parts) {
+  const sim::Learner* learner = parts.machine.learner.get();
+  if (learner == nullptr || parts.machine.has_one_batch) return {};
+  const sim::SamplesOfNodes samples = learner->samples_of_nodes();
+  std::vector<std::int64_t> sizes(static_cast<std::size_t>(parts.clients));
+  for (const std::int32_t owner : samples.node)
+    if (owner >= 0) ++sizes[static_cast<std::size_t>(owner)];
+  if (!samples.node.empty()) return sizes;
+  const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
+  const std::int64_t all =
+      workload ? train_samples(*workload).value_or(std::ssize(samples.labels)) : 0;
+  std::ranges::fill(
+      sizes, std::max(all / parts.clients, learner->steps_per_epoch() * learner->batch_size()));
+  return sizes;
 }
 
-// Calls visit(step, client) for each node of each round that begins within the first steps.
-template <class Visit>
-void for_each_turn(const Assembly& parts, std::int64_t steps, const Visit& visit) {
-  const models::ClientSampler sampler = sampler_of(parts);
-  for_each_span(parts, steps, [&](std::int64_t begin, std::int64_t end, std::int64_t period) {
-    for (std::int64_t step = begin; step < end; step += period)
-      for (base::NodeId node = 0; node < parts.machine.cluster.nodes; ++node)
-        visit(step, sampler.client({node, step}));
-  });
-}
-
-std::int64_t planned_rounds(const Assembly& parts) {
-  std::int64_t rounds = 0;
-  for_each_span(parts, parts.plan.steps,
-                [&](std::int64_t begin, std::int64_t end, std::int64_t period) {
-                  rounds += (end - begin + period - 1) / period;
-                });
-  return rounds;
+void require_equal_rounds(const RunConfig& run, const std::vector<sim::Rounds::Span>& spans) {
+  const std::int64_t length = spans.front().length;
+  for (const sim::Rounds::Span& span : spans)
+    if (span.length != length || span.start % length != 0)
+      throw base::InputError(
+          {.key = run.rounds ? "run.rounds" : "run.evaluate_every_rounds",
+           .what = fmt::format("rounds have {} steps, but a phase or a change of membership begins "
+                               "rounds of {} steps at step {}",
+                               length, span.length, span.start),
+           .allowed = "expected whole rounds of one length; otherwise, count steps or epochs"});
 }
 
 bool are_rounds_stored(const Assembly& parts) {
-  return planned_rounds(parts) <= kMaxStoredClients / parts.machine.cluster.nodes;
+  return parts.rounds->count() <= kMaxStoredClients / parts.machine.cluster.nodes;
 }
 
 void require_start_of_epoch(const Assembly& parts, std::int64_t step, const std::string& key) {
@@ -76,18 +88,19 @@ void resolve_local_epochs(const Scenario& scenario, Assembly& parts) {
     const auto reject = [&](const std::string& what, const std::string& allowed) {
       throw base::InputError({.key = algorithm_key(scenario, i), .what = what, .allowed = allowed});
     };
-    auto* fedavg = std::get_if<sim::FedAvg::Config>(&parts.phases[i].algorithm.rule);
-    const bool has_epochs = fedavg != nullptr && fedavg->local_epochs;
-    if (has_epochs != is_used || (has_epochs && fedavg->drop_last != drops_last))
+    const sim::RoundConfig round = round_of(parts.phases[i].algorithm);
+    const bool has_epochs = round.local_epochs.has_value();
+    if (has_epochs != is_used || (has_epochs && round.drop_last != drops_last))
       reject("its local_epochs or drop_last differs from that of the first phase",
              "expected local_epochs in all phases or in none, and the same drop_last");
     if (!has_epochs) continue;
     if (parts.phases[i].gradients == sim::Gradients::kSpread)
       reject("has local_epochs, but estimates need a whole batch on every node",
              "expected run.estimates = \"never\"");
-    if (parts.machine.steps_per_epoch > std::numeric_limits<int>::max() / *fedavg->local_epochs)
+    if (parts.machine.steps_per_epoch > std::numeric_limits<int>::max() / *round.local_epochs)
       reject("its rounds have too many steps", "expected fewer local_epochs");
-    fedavg->period = *fedavg->local_epochs * static_cast<int>(parts.machine.steps_per_epoch);
+    parts.phases[i].algorithm.round.period =
+        static_cast<std::uint32_t>(*round.local_epochs * parts.machine.steps_per_epoch);
     if (i > 0 && !continues(parts, i))
       require_start_of_epoch(parts, parts.phases[i].start, fmt::format("phase.{}.until", i - 1));
   }
@@ -97,43 +110,42 @@ void resolve_local_epochs(const Scenario& scenario, Assembly& parts) {
     require_start_of_epoch(parts, change, "cluster.members");
 }
 
-sim::Rounds rounds_of(const Assembly& parts) {
-  const sim::Cluster& cluster = parts.machine.cluster;
-  sim::Rounds::Config config{.members = sim::Members(cluster.nodes, cluster.stays),
-                             .client = client_of(parts)};
-  config.spans.clear();
-  for (const auto& [start, steps] : round_lengths(parts)) config.spans.push_back({start, steps});
-  return sim::Rounds(config);
+models::ClientSampler sampler_of(const Scenario& scenario, const Assembly& parts) {
+  std::vector<models::ClientSampler::Rounds> lengths;
+  for (const sim::Rounds::Span& span : spans_of(parts, false))
+    lengths.push_back({span.start, span.length});
+  return {{parts.clients, parts.machine.cluster.seed, scenario.cluster.participants}, lengths};
 }
 
-models::ClientSampler sampler_of(const Assembly& parts) {
-  return {{parts.clients, parts.machine.cluster.seed}, round_lengths(parts)};
-}
-
-std::function<base::NodeId(base::NodeId, std::int64_t)> client_of(const Assembly& parts) {
-  if (!parts.clients_take_turns) return [](base::NodeId node, std::int64_t) { return node; };
-  return [sampler = sampler_of(parts)](base::NodeId node, std::int64_t step) {
-    return sampler.client({node, step});
-  };
-}
-
-std::function<bool(base::NodeId, std::int64_t)> skipped_steps(const Assembly& parts) {
-  if (parts.machine.client_batches.empty()) return {};
-  return [client = client_of(parts), batches = parts.machine.client_batches,
-          epoch = parts.machine.steps_per_epoch](base::NodeId node, std::int64_t step) {
-    return step % epoch >= batches[static_cast<std::size_t>(client(node, step))];
-  };
+sim::Rounds rounds_of(const Scenario& scenario, const Assembly& parts) {
+  const Machine& machine = parts.machine;
+  sim::Rounds::Config config{.members = sim::Members(machine.cluster.nodes, machine.cluster.stays),
+                             .samples = samples_of_clients(scenario, parts),
+                             .batches = machine.client_batches,
+                             .steps_per_epoch = machine.steps_per_epoch,
+                             .steps = parts.plan.steps,
+                             .clients = parts.clients};
+  const bool are_unequal =
+      std::ranges::adjacent_find(config.samples, std::not_equal_to()) != config.samples.end();
+  config.spans = spans_of(parts, are_unequal && !scenario.run.timing_only);
+  if (scenario.run.rounds || scenario.run.evaluate_every_rounds)
+    require_equal_rounds(scenario.run, config.spans);
+  if (parts.clients_take_turns)
+    config.client = [sampler = sampler_of(scenario, parts)](base::NodeId node, std::int64_t step) {
+      return sampler.client({node, step});
+    };
+  return sim::Rounds(std::move(config));
 }
 
 std::int64_t trained_steps(const Assembly& parts, base::NodeId node, std::int64_t begin,
                            std::int64_t end) {
   const std::vector<std::int64_t>& batches = parts.machine.client_batches;
   if (batches.empty()) return end - begin;
-  const auto client = client_of(parts);
   const std::int64_t epoch = parts.machine.steps_per_epoch;
   std::int64_t steps = 0;
   for (std::int64_t first = begin - begin % epoch; first < end; first += epoch) {
-    const std::int64_t last = first + batches[static_cast<std::size_t>(client(node, first))];
+    const auto client = static_cast<std::size_t>(parts.rounds->client(node, first));
+    const std::int64_t last = first + batches[client];
     steps += std::max<std::int64_t>(0, std::min(last, end) - std::max(first, begin));
   }
   return steps;
@@ -142,7 +154,7 @@ std::int64_t trained_steps(const Assembly& parts, base::NodeId node, std::int64_
 results::RoundsRecord rounds_record(const Assembly& parts) {
   results::RoundsRecord record;
   if (!parts.clients_take_turns || !are_rounds_stored(parts)) return record;
-  for_each_turn(parts, parts.plan.steps, [&](std::int64_t step, base::NodeId client) {
+  parts.rounds->for_each_turn(parts.plan.steps, [&](std::int64_t step, base::NodeId client) {
     if (record.step.empty() || record.step.back() != step) record.step.push_back(step);
     record.client.push_back(client);
   });
@@ -152,7 +164,7 @@ results::RoundsRecord rounds_record(const Assembly& parts) {
 std::vector<std::string> round_notes(const Assembly& parts) {
   std::vector<std::string> notes;
   if (!parts.clients_take_turns) return notes;
-  const std::int64_t rounds = planned_rounds(parts), turns = rounds * parts.machine.cluster.nodes;
+  const std::int64_t rounds = parts.rounds->count(), turns = rounds * parts.machine.cluster.nodes;
   if (turns < parts.clients)
     notes.push_back(fmt::format("cluster.clients: at most {} of {} clients take part in {} rounds",
                                 turns, parts.clients, rounds));

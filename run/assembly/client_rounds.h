@@ -1,19 +1,18 @@
-// Which client trains on which node, and in which steps: client sampling (models/clients.h) and
-// local epochs (sim/algorithms/rules/fedavg.h).
+// Builds the rounds of a run (sim/learning/learner/rounds.h) from the keys of its algorithms
+// (sim/algorithms/round.h) and its choice of clients (models/clients.h).
 //
 //   resolve_local_epochs(scenario, parts);
-//   const base::NodeId client = client_of(parts)(node, step);
+//   parts.rounds = std::make_shared<sim::Rounds>(rounds_of(scenario, parts));
+//   const base::NodeId client = parts.rounds->client(node, step);
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <string>
 #include <vector>
 
 #include "models/clients.h"
 #include "run/assembly/assembly.h"
 #include "sim/results/header.h"
-#include "sim/results/rows.h"
 
 namespace consim::run {
 
@@ -21,15 +20,11 @@ namespace consim::run {
 /// the same kind of passes, and all rounds begin with an epoch.
 void resolve_local_epochs(const scenarios::Scenario& scenario, Assembly& parts);
 
-/// Returns the rounds. Requires a learner with one node per client, if there is a learner.
-sim::Rounds rounds_of(const Assembly& parts);
+models::ClientSampler sampler_of(const scenarios::Scenario& scenario, const Assembly& parts);
+/// Returns the rounds. Requires a learner with one node per client, if there is a learner. Throws
+/// InputError if the run counts rounds, but they differ in length.
+sim::Rounds rounds_of(const scenarios::Scenario& scenario, const Assembly& parts);
 
-models::ClientSampler sampler_of(const Assembly& parts);
-/// Returns the client by node and step. Without client sampling, that is the node.
-std::function<base::NodeId(base::NodeId, std::int64_t)> client_of(const Assembly& parts);
-
-/// Returns sim::Gossip::Config::skips.
-std::function<bool(base::NodeId, std::int64_t)> skipped_steps(const Assembly& parts);
 /// Returns the number of steps among begin, …, end − 1 in which the node has a mini-batch.
 std::int64_t trained_steps(const Assembly& parts, base::NodeId node, std::int64_t begin,
                            std::int64_t end);

@@ -1,5 +1,5 @@
-// Connects the options of federated learning to a run: FedAvg's weights, optimizer state and
-// buffers (sim/algorithms/rules/fedavg.h), a server, and variables that belong to clients.
+// Connects the options of federated learning to a run: the state that belongs to clients, a server,
+// and the notes on a round's keys (sim/algorithms/round.h).
 #pragma once
 
 #include <cstdint>
@@ -11,8 +11,7 @@
 
 namespace consim::run {
 
-/// Returns each client's number of samples, or an empty list if they are equal or no phase runs
-/// FedAvg. Requires a learner with one node per client, if there is a learner.
+/// Returns each client's number of samples, or an empty list if they are equal or unknown.
 std::vector<std::int64_t> unequal_shard_sizes(const Assembly& parts);
 
 /// Returns the exchanges of all kinds of steps.
@@ -20,6 +19,9 @@ std::vector<sim::Exchange> all_exchanges(const sim::Rule& rule);
 
 /// Returns whether the phase weights clients by their numbers of samples.
 bool weights_by_samples(const PhaseParts& phase);
+
+/// Returns the number of variables of the optimizer's state.
+std::int64_t optimizer_rows(const Assembly& parts);
 
 /// Returns which state belongs to clients. The caller sets the function `client`.
 sim::ClientStates::Config client_states(const Assembly& parts);
@@ -30,7 +32,8 @@ std::int64_t client_state_bytes(const scenarios::Scenario& scenario, const Assem
 /// Throws InputError if the run can't honor one of the options.
 void check_federated(const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// Returns notes on options without an effect, and on defaults that depart from published FedAvg.
+/// Returns notes on keys without an effect, on defaults that depart from published FedAvg, and on
+/// state that passes from one client to the next.
 std::vector<std::string> federated_notes(const scenarios::Scenario& scenario,
                                          const Assembly& parts);
 

@@ -144,7 +144,7 @@ void check_durations(const Scenario& scenario, const Assembly& parts) {
 void check_traffic(const Scenario& scenario, const Assembly& parts) {
   const double bytes = sim::mean_copies(parts.machine.cluster.loss) * bytes_sent(parts);
   if (bytes < kMaxTraffic) return;
-  const std::string steps_key = scenario.run.steps ? "run.steps" : "run.epochs";
+  const std::string steps_key = length_key(scenario.run);
   throw base::InputError(base::Problem{
       .key = scenario.cluster.message_size ? "cluster.message_size" : steps_key,
       .what = fmt::format("messages of {} in {} steps on {} nodes add up to as much as {:.2g} "

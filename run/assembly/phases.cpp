@@ -132,7 +132,7 @@ std::optional<std::uint32_t> rounds_of(const Scenario& scenario, std::size_t i,
   const AlgorithmConfig& algorithm = algorithm_of(scenario, i);
   const auto* budget = algorithm.control.get<sim::RoundBudget>();
   if (budget == nullptr) return std::nullopt;
-  const auto rule = sim::rule_of(algorithm.rule);
+  const auto rule = rule_of(algorithm);
   const std::int64_t numbers = sim::extra_numbers(rule->mixing());
   std::vector<base::Bytes> messages;
   for (const sim::Exchange& exchange : gossips_of_step(*rule))
@@ -247,12 +247,49 @@ std::optional<sim::Refusal> refused_members(const Scenario& scenario, const sim:
   return {};
 }
 
+// Sample weights make W depend on the clients, and no longer doubly stochastic.
+std::optional<sim::RoundRefusal> refused_gossip_in_rounds(const Scenario& scenario,
+                                                          const AlgorithmConfig& algorithm,
+                                                          const topologies::Topology& topology) {
+  const sim::RoundConfig round = round_of(algorithm);
+  const auto rule = rule_of(algorithm);
+  const std::vector<sim::Exchange> last = rule->exchanges({.periodic = true});
+  if (round.average_buffers && !last.back().exact &&
+      (!algorithm.control.none() || !scenario.output.messages.empty()))
+    return {{{"gossips its buffers, which control and output.messages don't cover",
+              "exact averages, or a scenario without these keys"},
+             "average_buffers"}};
+  if (round.weights == sim::ClientWeights::kUniform) return {};
+  if (!std::holds_alternative<sim::ByWeights>(rule->mixing()) ||
+      !tolerates_loss(*rule, topology, sim::Loss::Kind::kMessages))
+    return {{{"needs the topology's own mixing weights", "\"uniform\""}, "weights"}};
+  if (algorithm.gossip_rounds == 1 && algorithm.control.none()) return {};
+  return {{{"gossips repeatedly, which wouldn't converge to the mean that is weighted by samples",
+            "\"uniform\", or gossip_rounds = 1 without control"},
+           "weights"}};
+}
+
+// Throws InputError if the algorithm can't honor the keys of its round.
+void check_round(const Scenario& scenario, std::size_t i, const topologies::Topology& topology,
+                 bool does_gossip) {
+  const AlgorithmConfig& algorithm = algorithm_of(scenario, i);
+  const auto* given = std::get_if<sim::GivenRule::Config>(&algorithm.rule);
+  if (given != nullptr && !given->code) return;
+  auto refusal = sim::refused_round(*sim::rule_of(algorithm.rule), round_of(algorithm));
+  if (!refusal && does_gossip) refusal = refused_gossip_in_rounds(scenario, algorithm, topology);
+  if (!refusal) return;
+  throw base::InputError(
+      {.key = algorithm_key(scenario, i) + "." + refusal->key,
+       .what = fmt::format("\"{}\" {}", sim::rule_name(algorithm.rule), refusal->what),
+       .allowed = "expected " + refusal->expected});
+}
+
 // Throws InputError if the algorithm doesn't work with the phase's matrices, its optimizer or the
 // cluster.
 void check_rule(const Scenario& scenario, std::size_t i, const topologies::Topology& topology,
                 bool does_gossip) {
   const AlgorithmConfig& algorithm = algorithm_of(scenario, i);
-  const auto rule = sim::rule_of(algorithm.rule);
+  const auto rule = rule_of(algorithm);
   std::optional<sim::Refusal> refusal = rule->refused_optimizer(
       scenario.phase.empty() ? scenario.optimizer.rule
                              : optimizer_of(scenario.phase[i], scenario.optimizer).rule);
@@ -297,6 +334,7 @@ std::vector<std::optional<double>> smallest_moves(const Scenario& scenario,
     problems.of([&] {
       const bool does_gossip = gossips(algorithm_of(scenario, i), targets[i]);
       check_rule(scenario, i, *topologies[i], does_gossip);
+      check_round(scenario, i, *topologies[i], does_gossip);
       if (does_gossip) moves[i] = smallest_move_of(scenario, i, topologies[i]->mixing);
     });
   problems.throw_if_any();
@@ -323,7 +361,7 @@ sim::Gradients watched_gradients(const sim::Control& control, const RunConfig& r
 // Returns false for push-sum, RelaySum and pairwise averaging, which converge to the average even
 // with the matrices that gossip_note() warns about.
 bool mixes_by_weights(const AlgorithmConfig& algorithm) {
-  const sim::Mixing mixing = sim::rule_of(algorithm.rule)->mixing();
+  const sim::Mixing mixing = rule_of(algorithm)->mixing();
   return sim::extra_numbers(mixing) == 0 && !std::holds_alternative<sim::PairAverages>(mixing);
 }
 
@@ -466,7 +504,7 @@ double decay_of_estimates(const PhaseParts& phase) {
 }
 
 VariablesSent variables_sent(const PhaseParts& phase) {
-  const auto rule = sim::rule_of(phase.algorithm.rule);
+  const auto rule = rule_of(phase.algorithm);
   const double periodic = 1.0 / rule->period();
   VariablesSent sent;
   for (const bool is_periodic : {false, true})
@@ -488,7 +526,7 @@ bool gossips(const PhaseParts& phase) { return gossips(phase.algorithm, phase.ta
 // Consensus control averages exactly where its target is 0.
 bool may_all_reduce(const PhaseParts& phase) {
   if (!phase.algorithm.control.none() || variables_sent(phase).exact > 0) return true;
-  const auto rule = sim::rule_of(phase.algorithm.rule);
+  const auto rule = rule_of(phase.algorithm);
   return std::holds_alternative<sim::QuorumMeans>(rule->mixing()) ||
          std::ranges::any_of(rule->exchanges({true, rule->period() == 1}), &sim::Exchange::exact);
 }

@@ -22,8 +22,7 @@ constexpr const char* kAttributesKey = "cluster.client_state.attributes";
 // What the rule of a phase sends.
 class SentVariables {
  public:
-  explicit SentVariables(const PhaseParts& phase)
-      : rule_(sim::make_rule(phase.algorithm.rule, variables_)) {
+  explicit SentVariables(const PhaseParts& phase) : rule_(make_rule(phase.algorithm, variables_)) {
     for (const sim::Exchange& one : all_exchanges(*rule_)) sent_ = sent_ | one.variables;
   }
   const sim::Rule& rule() const { return *rule_; }
@@ -91,22 +90,24 @@ std::string inherited(const std::string& what, const std::string& advice) {
                      advice);
 }
 
-// FedAvg has its own note on buffers, and other built-in algorithms are meant to pass them on.
-std::string unsent_note(const sim::PrivateState& state, const PhaseParts& phase,
-                        const sim::ParameterLayout& layout) {
+// FedAvg has its own note on buffers.
+std::string unsent_note(const Scenario& scenario, const Assembly& parts, std::size_t i) {
+  const PhaseParts& phase = parts.phases[i];
   const SentVariables sent(phase);
   const std::string advice = fmt::format("if it is private, list it in {}", kTensorsKey);
   const bool is_custom = sim::is_users_own(phase.algorithm.rule);
-  for (const sim::ParameterBlock& block : layout.blocks)
-    if (is_custom && !sent.has_model() && !state.has(block) && sent.carrier_of(block).empty())
+  for (const sim::ParameterBlock& block : parts.machine.learner->layout().blocks)
+    if (is_custom && !sent.has_model() && !scenario.cluster.client_state.has(block) &&
+        sent.carrier_of(block).empty())
       return inherited(block.name + ", which the rule never sends,", advice);
-  if (state.tensors.empty() || sent.has_buffers() ||
+  const sim::ParameterBlock* buffer = first_shared_buffer(parts);
+  if (buffer == nullptr || sent.has_buffers() ||
       std::holds_alternative<sim::FedAvg::Config>(phase.algorithm.rule))
     return "";
-  for (const sim::ParameterBlock& block : layout.buffer_blocks)
-    if (!state.has(block) && block.name.find('@') == std::string::npos)
-      return inherited("the buffer " + block.name, advice);
-  return "";
+  const std::string key = algorithm_key(scenario, i) + ".average_buffers";
+  return inherited(
+      "the buffer " + buffer->name.substr(0, buffer->name.find('@')),
+      sim::has_rounds(phase.algorithm.rule) ? advice + ", or else set " + key : advice);
 }
 
 std::string attributes_note(const Scenario& scenario, const Assembly& parts) {
@@ -119,7 +120,7 @@ std::string attributes_note(const Scenario& scenario, const Assembly& parts) {
                : "";
   if (workload == nullptr || !std::holds_alternative<models::GivenNetwork>(workload->model))
     return base::no_effect({kAttributesKey}, "only custom models have attributes");
-  if (is_sampled || !parts.private_columns.buffers.empty()) return "";
+  if (is_sampled || !parts.private_columns.unsent_buffers.empty()) return "";
   return base::no_effect({kAttributesKey}, "the run trains no sampled clients");
 }
 
@@ -148,16 +149,20 @@ sim::PrivateColumns checked_private_columns(const Scenario& scenario, const Asse
   return columns;
 }
 
-bool has_shared_buffers(const Assembly& parts) {
-  return parts.machine.learner->layout().buffers > sim::width_of(parts.private_columns.buffers);
+const sim::ParameterBlock* first_shared_buffer(const Assembly& parts) {
+  const std::vector<sim::ColumnRange>& own = parts.private_columns.buffers;
+  for (const sim::ParameterBlock& block : parts.machine.learner->layout().buffer_blocks)
+    if (block.owner == sim::StateOwner::kModel &&
+        !std::ranges::binary_search(own, block.offset, {}, &sim::ColumnRange::begin))
+      return &block;
+  return nullptr;
 }
 
 std::vector<std::string> private_state_notes(const Scenario& scenario, const Assembly& parts) {
   std::vector<std::string> notes = {attributes_note(scenario, parts)};
   if (parts.clients_take_turns && !scenario.run.timing_only)
-    for (const PhaseParts& phase : parts.phases)
-      notes.push_back(
-          unsent_note(scenario.cluster.client_state, phase, parts.machine.learner->layout()));
+    for (std::size_t i = 0; i < parts.phases.size(); ++i)
+      notes.push_back(unsent_note(scenario, parts, i));
   if (const sim::Learner* learner = parts.machine.learner.get())
     if (const auto pattern = unmatched_pattern(scenario.cluster.client_state, learner->layout()))
       notes.push_back(

@@ -15,8 +15,8 @@ namespace consim::run {
 sim::PrivateColumns checked_private_columns(const scenarios::Scenario& scenario,
                                             const Assembly& parts);
 
-/// Returns whether any buffer isn't private. Requires a learner.
-bool has_shared_buffers(const Assembly& parts);
+/// Returns the model's first buffer that isn't private, or null. Requires a learner.
+const sim::ParameterBlock* first_shared_buffer(const Assembly& parts);
 
 std::vector<std::string> private_state_notes(const scenarios::Scenario& scenario,
                                              const Assembly& parts);

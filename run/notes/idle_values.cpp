@@ -240,7 +240,9 @@ class IdleValues {
     check(run.checkpoint_every_steps ? "checkpoint_every_steps" : "checkpoint_every_epochs",
           parts_.checkpoint_every, "only the timed checkpoints are saved");
     if (!run.timing_only && (run.evaluate_every_steps || run.evaluate_every_epochs > 1))
-      check(run.evaluate_every_steps ? "evaluate_every_steps" : "evaluate_every_epochs",
+      check(run.evaluate_every_rounds  ? "evaluate_every_rounds"
+            : run.evaluate_every_steps ? "evaluate_every_steps"
+                                       : "evaluate_every_epochs",
             parts_.plan.evaluate_every, "only the initial and the final model are evaluated");
   }
 

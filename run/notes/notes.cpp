@@ -40,7 +40,7 @@ std::vector<std::string> silent_edges(const Scenario& scenario, const Assembly& 
 
 // Returns a note if a phase, with those that continue it, ends before its first round does.
 std::string short_phase_note(const Scenario& scenario, const Assembly& parts, std::size_t i) {
-  const std::int64_t period = sim::rule_of(parts.phases[i].algorithm.rule)->period();
+  const std::int64_t period = rule_of(parts.phases[i].algorithm)->period();
   if (i > 0 && continues(parts, i)) return "";
   std::size_t last = i;
   while (last + 1 < parts.phases.size() && continues(parts, last + 1)) ++last;

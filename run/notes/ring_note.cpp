@@ -19,7 +19,7 @@ double all_reduce_seconds(const Assembly& parts, std::size_t index, sim::AllRedu
   const PhaseParts& phase = parts.phases[index];
   const sim::Cluster& cluster = parts.machine.cluster;
   sim::Variables variables;
-  const auto rule = sim::make_rule(phase.algorithm.rule, variables);
+  const auto rule = scenarios::make_rule(phase.algorithm, variables);
   if (rule->leaves_out() || !std::holds_alternative<sim::ByWeights>(rule->mixing())) return 0;
   const std::int64_t steps = parts.end_of(index) - phase.start, periods = steps / rule->period();
   double seconds = 0;
@@ -74,7 +74,7 @@ std::string range_note(const Assembly& parts) {
   std::vector<double> intervals;  // seconds between the exact averages of each phase
   for (const PhaseParts& phase : parts.phases)
     if (may_all_reduce(phase) && (phase.algorithm.control.none() || phase.target == 0))
-      intervals.push_back(sim::rule_of(phase.algorithm.rule)->period() *
+      intervals.push_back(scenarios::rule_of(phase.algorithm)->period() *
                           base::seconds(std::ranges::max(cluster.step_time)));
   if (intervals.empty() && !cluster.fabric.is_store) return "";
   const sim::AllReduce kind = cluster.server_bandwidth ? sim::AllReduce::kRing : cluster.all_reduce;

@@ -142,8 +142,9 @@ class UnusedKeys {
     Keys keys = sample_keys();
     keys.insert(
         keys.end(),
-        {{"run.evaluate_every_epochs", run.evaluate_every_epochs > 1},
-         {"run.evaluate_every_steps", run.evaluate_every_steps.has_value()},
+        {{"run.evaluate_every_epochs", !run.evaluate_every_rounds && run.evaluate_every_epochs > 1},
+         {"run.evaluate_every_steps", !run.evaluate_every_rounds && run.evaluate_every_steps},
+         {"run.evaluate_every_rounds", run.evaluate_every_rounds > (run.rounds ? 1 : 0)},
          {"run.evaluate_local_models", run.evaluate_local_models == sim::LocalModels::kAlways},
          {"run.sharpness", run.sharpness},
          {"run.measure", !run.measures_all_steps},

@@ -46,6 +46,7 @@ std::string obstacle_in_phases(const Scenario& scenario) {
 bool differ_only_in_length(Scenario stored, const Scenario& scenario) {
   stored.run.epochs = scenario.run.epochs;
   stored.run.steps = scenario.run.steps;
+  stored.run.rounds = scenario.run.rounds;
   return differences(stored, scenario).empty();
 }
 
@@ -56,7 +57,8 @@ std::int64_t steps_of(const RunConfig& run, std::int64_t steps_per_epoch) {
 // Returns whether the output is a finished run that `scenario` extends.
 bool is_extended(const fs::path& output, const Scenario& scenario) {
   Scenario stored = stored_like(scenario, results::read_description(output));
-  if (stored.run.epochs == scenario.run.epochs && stored.run.steps == scenario.run.steps)
+  if ((stored.run.epochs == scenario.run.epochs && stored.run.steps == scenario.run.steps) ||
+      (scenario.run.rounds && stored.run.rounds == scenario.run.rounds))
     return false;
   const bool was_extendable = stored.output.extendable;
   stored.output.extendable |= scenario.output.extendable;
@@ -74,7 +76,7 @@ bool is_extended(const fs::path& output, const Scenario& scenario) {
   if (cause.empty()) return true;
   throw base::InputError(base::Problem{
       .file = output.string(),
-      .key = scenario.run.steps ? "run.steps" : "run.epochs",
+      .key = length_key(scenario.run),
       .what = fmt::format("the run can't be extended from {} to {} steps, since {}", before, now,
                           cause),
       .allowed =

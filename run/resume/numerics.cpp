@@ -32,6 +32,17 @@ bool trains_custom_model(const Scenario& scenario, const Assembly&) {
          std::holds_alternative<models::GivenNetwork>(workload->model);
 }
 
+// Whether version 14 may have changed the run: before it, trial steps could decide which state of a
+// custom model is averaged, and which follows a client.
+bool has_owned_state(const Scenario& scenario, const Assembly& parts) {
+  const auto averages = [](const PhaseParts& phase) {
+    return round_of(phase.algorithm).average_buffers;
+  };
+  return trains_custom_model(scenario, parts) &&
+         (std::ranges::any_of(parts.phases, averages) ||
+          (parts.clients_take_turns && scenario.cluster.client_state.has_attributes()));
+}
+
 // Whether version 12 may have changed the run. Custom data can come from consim.dataset(), which
 // augments without `workload.augment`.
 bool augments_statistics(const Scenario& scenario, const Assembly& parts) {
@@ -173,6 +184,10 @@ constexpr std::array kChanges = {
            "butterfly, a script's collectives follow its backend, and four GPUs have measured "
            "efficiencies",
            has_measured_costs},
+    Change{14,
+           "declarations and PyTorch's categories decide which state of a custom model is averaged "
+           "or follows its client",
+           has_owned_state},
 };
 static_assert(kChanges.back().version == base::kNumericsVersion, "each version needs a row");
 

@@ -170,8 +170,13 @@ std::vector<scenarios::Phase> phases_of(const Scenario& scenario, const StudyOpt
 // Returns the algorithm of the baseline, for a phase with this one.
 AlgorithmConfig exact_version(AlgorithmConfig algorithm) {
   if (std::holds_alternative<sim::Dsgd::Config>(algorithm.rule) ||
-      !sim::last_gossip(algorithm.rule) || sim::has_fixed_exchanges(algorithm.rule))
+      !sim::last_gossip(algorithm.rule) || sim::has_fixed_exchanges(algorithm.rule)) {
+    if (round_of(algorithm).local_epochs)
+      throw base::InputError({.key = "algorithm.local_epochs",
+                              .what = "the study's baseline is an all-reduce in every step",
+                              .allowed = "expected a period instead"});
     return {.rule = sim::Centralized::Config{}};
+  }
   algorithm.control = {.by = sim::TargetDistance{0}};
   algorithm.gossip_rounds = 1;
   algorithm.mixing_scale = {};
@@ -313,6 +318,7 @@ StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
       ++control.max_rounds;
   baseline.algorithm = {};  // runs share a phase only if they differ in [[phase]] alone
   baseline.output.path.reset();
+  baseline.run.rounds = baseline.run.evaluate_every_rounds = std::nullopt;  // their steps remain
   scenarios::NetworkConfig& network = baseline.cluster.network;
   if (!subject.names_collective && !network.server_bandwidth &&
       !std::holds_alternative<sim::StoreFabric>(network.fabric))

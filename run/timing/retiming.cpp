@@ -45,7 +45,7 @@ class WatchedAlgorithm final : public sim::Algorithm {
   WatchedAlgorithm(sim::Algorithm& inner, const sim::Cluster& cluster, const Assembly& parts)
       : inner_(inner), cluster_(cluster), step_of_(static_cast<std::size_t>(cluster.nodes)) {
     for (std::size_t i = 0; i < parts.phases.size(); ++i)
-      if (has_initial_average(parts.phases[i].algorithm.rule) && (i == 0 || !continues(parts, i)))
+      if (has_initial_average(parts.phases[i].algorithm) && (i == 0 || !continues(parts, i)))
         initial_.emplace(static_cast<std::uint32_t>(parts.phases[i].start), base::kStart);
   }
 
@@ -280,8 +280,8 @@ bool needs_own_code(const scenarios::Scenario& scenario) {
   return scenario.script || !libraries_in(scenario).empty();
 }
 
-bool has_initial_average(const sim::RuleConfig& config) {
-  const auto rule = sim::rule_of(config);
+bool has_initial_average(const scenarios::AlgorithmConfig& algorithm) {
+  const auto rule = rule_of(algorithm);
   const auto averages = [&](bool is_first) {
     return std::ranges::count(rule->exchanges({.first = is_first}), true, &sim::Exchange::exact);
   };

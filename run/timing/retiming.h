@@ -56,7 +56,7 @@ std::optional<sim::Cluster> without(sim::Cluster cluster, const Remedy& remedy);
 /// Returns whether the scenario's timing depends on a script or on a custom algorithm.
 bool needs_own_code(const scenarios::Scenario& scenario);
 /// Returns whether the rule's first step has an all-reduce that later steps don't repeat.
-bool has_initial_average(const sim::RuleConfig& config);
+bool has_initial_average(const scenarios::AlgorithmConfig& algorithm);
 
 struct Retimed {
   base::Duration time{};

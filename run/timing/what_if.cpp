@@ -55,9 +55,9 @@ std::int64_t estimated_once_ns(const results::ResultFile& file) {
 std::int64_t once_ns(const scenarios::Scenario& stored, const results::ResultFile& file) {
   if (needs_own_code(stored)) return estimated_once_ns(file);
   for (std::size_t i = 1; i < phases_run(stored); ++i)
-    if (has_initial_average(algorithm_of(stored, i).rule))  // the timeline ends too early
+    if (has_initial_average(algorithm_of(stored, i)))  // the timeline ends too early
       return Retiming(file).with({}).once.count();
-  return has_initial_average(algorithm_of(stored, 0).rule) ? first_collective_ns(file) : 0;
+  return has_initial_average(algorithm_of(stored, 0)) ? first_collective_ns(file) : 0;
 }
 
 bool runs_asynchronously(const scenarios::Scenario& scenario) {
@@ -81,7 +81,7 @@ void note_starvation(analysis::Explanation& explanation, const results::ResultFi
   constexpr std::int64_t kLocalSteps = 50'000, kPeriods = 50;
   constexpr double kFewExchanges = 0.8, kStaleSteps = 2;
   const Retiming run(file);
-  const std::int64_t period = sim::rule_of(run.phases().front().algorithm.rule)->period();
+  const std::int64_t period = scenarios::rule_of(run.phases().front().algorithm)->period();
   const std::int64_t steps =
       std::min(file.summary.totals.steps_done,
                std::max(kLocalSteps / run.cluster().nodes, kPeriods * period));

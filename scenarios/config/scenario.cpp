@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/errors.h"
 #include "base/large_variant_members.h"
 #include "scenarios/config/lock_step_obstacle.h"
 #include "scenarios/loading/load.h"
@@ -33,10 +34,62 @@ std::optional<std::int64_t> steps_per_epoch(const WorkloadConfig& workload, int 
   return steps == 0 && has_small_shards ? 1 : steps;
 }
 
+sim::RoundConfig round_of(const AlgorithmConfig& algorithm) {
+  const auto* own = std::get_if<sim::FedAvg::Config>(&algorithm.rule);
+  if (own == nullptr) return algorithm.round;
+  CONSIM_ASSERT(algorithm.round == sim::RoundConfig{.period = algorithm.round.period}, own->period);
+  return {algorithm.round.period, own->local_epochs,    own->drop_last,
+          own->weights,           own->optimizer_state, own->average_buffers};
+}
+
+std::unique_ptr<const sim::Rule> make_rule(const AlgorithmConfig& algorithm,
+                                           sim::Variables& variables) {
+  return sim::in_rounds(sim::make_rule(algorithm.rule, variables), round_of(algorithm), variables);
+}
+
+std::unique_ptr<const sim::Rule> rule_of(const AlgorithmConfig& algorithm) {
+  sim::Variables variables;
+  return make_rule(algorithm, variables);
+}
+
+namespace {
+
+// A library's period is unknown if it couldn't be loaded, or if only a stored run names it.
+std::int64_t known_period(const AlgorithmConfig& algorithm) try {
+  const auto* library = std::get_if<sim::FromLibrary::Config>(&algorithm.rule);
+  if (algorithm.round.period) return *algorithm.round.period;
+  return library != nullptr && !library->settings ? 1 : rule_of(algorithm)->period();
+} catch (const base::InputError&) {
+  return 1;
+}
+
+}  // namespace
+
+void resolve_rounds(Scenario& scenario) {
+  RunConfig& run = scenario.run;
+  if (!run.rounds && !run.evaluate_every_rounds) return;
+  const AlgorithmConfig& algorithm = algorithm_of(scenario, 0);
+  const std::optional<int> epochs = round_of(algorithm).local_epochs;
+  const std::int64_t length = epochs ? *epochs : known_period(algorithm);
+  const auto of = [&](std::int64_t rounds) { return std::min(rounds * length, kMaxSteps + 1); };
+  if (run.rounds) {
+    run.epochs = run.steps = std::nullopt;
+    (epochs ? run.epochs : run.steps) = of(*run.rounds);
+  }
+  if (const std::optional<std::int64_t> every = run.evaluate_every_rounds) {
+    run.evaluate_every_epochs = epochs ? of(*every) : 0;
+    run.evaluate_every_steps = epochs ? std::nullopt : std::optional(of(*every));
+  }
+}
+
+const char* length_key(const RunConfig& run) {
+  return run.rounds ? "run.rounds" : run.steps ? "run.steps" : "run.epochs";
+}
+
 models::Passes passes(const Scenario& scenario) {
-  const auto* fedavg = std::get_if<sim::FedAvg::Config>(&algorithm_of(scenario, 0).rule);
-  if (fedavg == nullptr || !fedavg->local_epochs) return models::Passes::kContinuous;
-  return fedavg->drop_last ? models::Passes::kWholeDropLast : models::Passes::kWhole;
+  const sim::RoundConfig round = round_of(algorithm_of(scenario, 0));
+  if (!round.local_epochs) return models::Passes::kContinuous;
+  return round.drop_last ? models::Passes::kWholeDropLast : models::Passes::kWhole;
 }
 
 std::optional<std::int64_t> steps_per_epoch(const Scenario& scenario) {

@@ -15,6 +15,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <variant>
@@ -33,6 +34,7 @@
 #include "scenarios/config/overridden_keys.h"
 #include "sim/algorithms/control.h"
 #include "sim/algorithms/list.h"
+#include "sim/algorithms/round.h"
 #include "sim/cluster/collective.h"
 #include "sim/cluster/fabrics/fabric_kinds.h"
 #include "sim/cluster/fabrics/network.h"
@@ -136,6 +138,7 @@ struct ClusterConfig {
   std::optional<int> clients;  ///< Number of clients for client sampling; default: one per node
   NetworkConfig network;
   sim::PrivateState client_state = {};
+  std::vector<std::vector<int>> participants = {};  ///< by round and node; empty: sampled
   bool operator==(const ClusterConfig&) const = default;
 };
 
@@ -190,10 +193,19 @@ struct AlgorithmConfig {
   std::uint32_t gossip_rounds = 1;
   sim::Control control = {};
   sim::MixingScale mixing_scale = {};
-  double quorum = 1;          ///< fraction of the nodes that an average waits for
-  base::Duration grace = {};  ///< extra wait for the others once the quorum is reached
+  double quorum = 1;            ///< fraction of the nodes that an average waits for
+  base::Duration grace = {};    ///< extra wait for the others once the quorum is reached
+  sim::RoundConfig round = {};  ///< unused by FedAvg, whose Config has these keys; see round_of
   bool operator==(const AlgorithmConfig&) const = default;
 };
+
+/// Returns the keys of the algorithm's round.
+sim::RoundConfig round_of(const AlgorithmConfig& algorithm);
+/// Creates the algorithm's rule as it runs in these rounds.
+std::unique_ptr<const sim::Rule> make_rule(const AlgorithmConfig& algorithm,
+                                           sim::Variables& variables);
+/// Creates that rule outside of a run, to query its properties.
+std::unique_ptr<const sim::Rule> rule_of(const AlgorithmConfig& algorithm);
 
 /// Maximum number of steps in a run: random streams are indexed by a 32-bit step.
 inline constexpr std::int64_t kMaxSteps = 4294967295;
@@ -245,6 +257,8 @@ struct RunConfig {
   std::optional<base::Bytes> memory = {};   ///< budget; defaults to base::usable_memory()
   std::optional<std::string> scratch = {};  ///< absolute path of the folder for the nodes' state
   bool evaluates_all_clients = false;       ///< instead of only the sampled ones
+  /// If these are set, resolve_rounds() derives the corresponding steps or epochs from them.
+  std::optional<std::int64_t> rounds = {}, evaluate_every_rounds = {};
   bool operator==(const RunConfig&) const = default;
 
   /// Returns whether evaluations take place at an interval, and not only at the end.
@@ -342,6 +356,12 @@ struct Scenario {
   OverriddenKeys overridden = {};                  ///< not a key: the keys that overrides have set
   bool operator==(const Scenario&) const = default;
 };
+
+/// Converts `run.rounds` and `run.evaluate_every_rounds` to steps, or with `local_epochs` to
+/// epochs. Loading does that; call it again after replacing the algorithm of the first phase.
+void resolve_rounds(Scenario& scenario);
+/// Returns the key that gives the run's length: "run.rounds", "run.steps" or "run.epochs".
+const char* length_key(const RunConfig& run);
 
 /// Returns whole passes if the first phase has `local_epochs`.
 models::Passes passes(const Scenario& scenario);

@@ -26,6 +26,7 @@ class ClusterContradictions : private Inspection {
     check_attackers();
     check_messages();
     check_clients();
+    check_participants();
     check_precision();
     check_network();
     check_fabric();
@@ -134,6 +135,28 @@ class ClusterContradictions : private Inspection {
     if (clients && *clients < nodes() && sound({"cluster.clients", "topology"}))
       add("cluster.clients", fmt::format("found {} clients for {} nodes", *clients, nodes()),
           fmt::format("expected at least {}, since each node runs one client", nodes()));
+  }
+
+  void check_participants() const {
+    const std::vector<std::vector<int>>& rounds = scenario_.cluster.participants;
+    if (rounds.empty() || !sound({"cluster.participants", "cluster.clients", "topology"})) return;
+    if (clients(scenario_) <= nodes())
+      return add("cluster.participants", "each node has one client, so there is nothing to choose",
+                 "expected more cluster.clients than nodes");
+    for (std::size_t i = 0; i < rounds.size(); ++i) {
+      const std::string key = fmt::format("cluster.participants.{}", i);
+      std::vector<int> sorted = rounds[i];
+      std::ranges::sort(sorted);
+      if (std::ssize(sorted) != nodes())
+        return add(key, fmt::format("found {} clients for {} nodes", sorted.size(), nodes()),
+                   "expected one client for each node in every round");
+      if (const auto twice = std::ranges::adjacent_find(sorted); twice != sorted.end())
+        return add(key, fmt::format("lists client {} twice", *twice),
+                   "expected different clients within a round");
+      if (sorted.back() >= clients(scenario_))
+        return add(key, fmt::format("there is no client {}", sorted.back()),
+                   fmt::format("expected 0 to {}", clients(scenario_) - 1));
+    }
   }
 
   void check_precision() const {

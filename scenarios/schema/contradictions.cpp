@@ -54,7 +54,8 @@ class GossipContradictions : private Inspection {
     if (sim::has_fixed_exchanges(algorithm.rule)) {
       if (algorithm != AlgorithmConfig{.rule = algorithm.rule,
                                        .quorum = algorithm.quorum,
-                                       .grace = algorithm.grace})
+                                       .grace = algorithm.grace,
+                                       .round = algorithm.round})
         add(key,
             fmt::format("\"{}\" has a fixed communication pattern", sim::rule_name(algorithm.rule)),
             "remove gossip_rounds, control and mixing_scale");
@@ -144,7 +145,7 @@ class GossipContradictions : private Inspection {
               "\"{}\" needs the step's gradient, but the algorithm gossips before it is known",
               adaptive ? "adaptive" : "critical"),
           "expected order = \"adapt_then_combine\", or another control");
-    if (critical && sim::rule_of(algorithm.rule)->period() > 1)
+    if (critical && (algorithm.round.local_epochs || rule_of(algorithm)->period() > 1))
       add(key + ".control", "\"critical\" can't be used with period > 1",
           "expected another control, or period = 1");
     if (scenario_.run.timing_only && sound({"run.timing_only"}))
@@ -400,7 +401,8 @@ class Contradictions : private Inspection {
     if (!epochs || !sound({"run.epochs", "run.steps", "workload", "topology"})) return;
     const auto steps = steps_per_epoch(scenario_).value_or(0);
     if (steps > 0 && *epochs > kMaxSteps / steps)
-      add("run.epochs", fmt::format("{} epochs of {} steps are too long", *epochs, steps),
+      add(length_key(scenario_.run),
+          fmt::format("{} epochs of {} steps are too long", *epochs, steps),
           fmt::format("expected at most {} steps", kMaxSteps));
   }
 

@@ -142,6 +142,19 @@ void keep_later(const Value& root, const std::string& stem, Epochs& epochs,
   if (!given) epochs = 0;
 }
 
+// Returns the latest source that sets `stem`epochs or `stem`steps.
+int source_of_other_units(const Value& root, const std::string& stem) {
+  return std::max(source_of(root, stem + "epochs"), source_of(root, stem + "steps"));
+}
+
+// Keeps the keys in rounds unless a later source gives another unit.
+void keep_later_rounds(const Value& root, RunConfig& run) {
+  if (source_of(root, "run.rounds") < source_of_other_units(root, "run.")) run.rounds.reset();
+  const int interval = source_of_other_units(root, "run.evaluate_every_");
+  if (source_of(root, "run.evaluate_every_rounds") < interval) run.evaluate_every_rounds.reset();
+  if (run.rounds && interval < 0) run.evaluate_every_rounds = run.evaluate_every_rounds.value_or(1);
+}
+
 void keep_later(const Value& root, const std::string& key, sim::LearningRate& rate) {
   keep_later(root, key + ".warmup", rate.warmup_epochs, rate.warmup_steps);
 }
@@ -202,6 +215,8 @@ void resolve_alternatives(Scenario& scenario, const Value& root) {
   keep_later(root, "run.epochs", run.epochs, "run.steps", run.steps);
   keep_later(root, "run.evaluate_every", run.evaluate_every_epochs, run.evaluate_every_steps);
   keep_later(root, "run.checkpoint_every", run.checkpoint_every_epochs, run.checkpoint_every_steps);
+  keep_later_rounds(root, run);
+  resolve_rounds(scenario);
   keep_later(root, "optimizer.learning_rate", scenario.optimizer.learning_rate);
   std::vector<Phase>& phases = scenario.phase;
   for (std::size_t i = 0; i < phases.size(); ++i) {
@@ -466,6 +481,12 @@ Format<ClusterConfig> cluster_format() {
                 "total number of clients for client sampling (partial participation) in federated "
                 "learning. Each client has its own data shard. After each periodic exchange of the "
                 "algorithm, one client per node is sampled and receives the model"})
+      .add(&ClusterConfig::participants,
+           list_of(list_of(integer<int>(0, topologies::kMaxNodes - 1))),
+           {.name = "participants",
+            .doc = "the clients of each round, instead of sampled ones: for each round, a list "
+                   "with the client of each node; it is repeated if the run has more rounds",
+            .default_text = "sampled uniformly"})
       .add(&ClusterConfig::client_state, sim::PrivateState::format(),
            {.name = "client_state",
             .doc = "the part of the model that belongs to each client, as in FedBN or FedPer; with "

@@ -5,12 +5,19 @@
 #include "base/description/fields.h"
 #include "base/description/tagged.h"
 #include "scenarios/schema/scenario_schema.h"
+#include "sim/algorithms/round_keys.h"
 
 namespace consim::scenarios {
 
 using namespace description;
 
 namespace {
+
+// Replaces the values of a written table's keys by a comment, since another key determines them.
+void mark_as_derived(Value& table, std::initializer_list<const char*> keys, const char* source) {
+  for (const char* key : keys)
+    table.get<Table>()->find(key)->value = {Remark{fmt::format("follows from {}", source)}, {}};
+}
 
 // Keys that all optimizers share.
 Fields<OptimizerConfig> common_keys() {
@@ -74,10 +81,22 @@ Fields<AlgorithmConfig> quorum() {
             .doc = "extra time to wait for stragglers after the quorum is reached"});
 }
 
+// Keys of algorithms with rounds. A built-in one has its own key `period`.
+Fields<AlgorithmConfig> round(bool has_period) {
+  Fields<sim::RoundConfig> keys;
+  if (!has_period)
+    keys.add(&sim::RoundConfig::period,
+             optional(integer<std::uint32_t>(1, 1'000'000), "that of the rule"),
+             {.name = "period", .doc = "number of local steps per round of a custom rule"});
+  return keys.append(sim::round_keys<sim::RoundConfig>())
+      .inside<AlgorithmConfig>([](AlgorithmConfig& one) -> auto& { return one.round; });
+}
+
 template <class Rule>
 Option<AlgorithmConfig> algorithm(const Part<Rule>& part) {
   const auto rule = [](AlgorithmConfig& one) -> auto& { return std::get<Rule>(one.rule); };
   Fields<AlgorithmConfig> keys = part.keys.template inside<AlgorithmConfig>(rule);
+  if constexpr (requires { Rule::kHasRounds; }) keys.append(round(keys.has("period")));
   if constexpr (!requires { Rule::kFixedExchanges; }) keys.append(gossip());
   if constexpr (requires { Rule::kHasQuorum; }) keys.append(quorum());
   return alternative_option<AlgorithmConfig>({part.name, part.doc, keys}, {.rule = Rule{}},
@@ -169,10 +188,30 @@ Format<OptimizerConfig> optimizer_format() {
 Format<AlgorithmConfig> algorithm_format() {
   Tagged<AlgorithmConfig> tagged("kind", "the algorithm");
   for_each_part<sim::RuleConfig>([&](const auto& rule) { tagged.option(algorithm(rule)); });
-  return tagged.format({.section = true, .default_tag = "dsgd"});
+  Format<AlgorithmConfig> format = tagged.format({.section = true, .default_tag = "dsgd"});
+  format.write = [write = format.write](const AlgorithmConfig& config) {
+    Value keys = write(config);
+    if (config.round.local_epochs) mark_as_derived(keys, {"period"}, "local_epochs");
+    return keys;
+  };
+  return format;
 }
 
 namespace {
+
+constexpr std::int64_t kMaxRounds = 1'000'000'000;
+
+// An override may give another unit than the file, but one source may not give two.
+bool has_one_unit(RunConfig&, const Given& given) {
+  for (const std::string stem : {"", "evaluate_every_"})
+    for (const char* unit : {"epochs", "steps"}) {
+      const Value *rounds = given.find(stem + "rounds"), *other = given.find(stem + unit);
+      if (rounds != nullptr && other != nullptr && rounds->place.source == other->place.source)
+        return given.refuse(stem + "rounds", "can't be combined with run." + stem + unit,
+                            "remove one of the two");
+    }
+  return true;
+}
 
 Fields<RunConfig> length_and_interval_keys() {
   const auto count = integer<std::int64_t>(0, kMaxEpochs);
@@ -189,6 +228,11 @@ Fields<RunConfig> length_and_interval_keys() {
            {.name = "steps",
             .doc = "number of local steps per node, instead of `epochs`; with `local_epochs`, "
                    "skipped steps count too"})
+      .add(&RunConfig::rounds,
+           optional(integer<std::int64_t>(1, kMaxRounds), "epochs or steps are given instead"),
+           {.name = "rounds",
+            .doc = "number of rounds, instead of `epochs` or `steps`; a round is the algorithm's "
+                   "`period` or `local_epochs`, or one step if it has neither"})
       .add(&RunConfig::evaluate_every_epochs, count,
            {.name = "evaluate_every_epochs",
             .doc = "epochs between evaluations; the initial and the final model are always "
@@ -197,6 +241,11 @@ Fields<RunConfig> length_and_interval_keys() {
            optional(integer<std::int64_t>(1, kMaxSteps), "evaluate_every_epochs applies"),
            {.name = "evaluate_every_steps",
             .doc = "steps between evaluations, instead of `evaluate_every_epochs`"})
+      .add(&RunConfig::evaluate_every_rounds,
+           optional(integer<std::int64_t>(1, kMaxRounds), "another interval applies"),
+           {.name = "evaluate_every_rounds",
+            .doc = "rounds between evaluations, instead of epochs or steps",
+            .default_text = "`1` with `rounds`, unless another interval is given"})
       .add(&RunConfig::record_every_steps, integer<std::int64_t>(1, kMaxSteps),
            {.name = "record_every_steps",
             .doc = "logging interval: steps between rows of /steps in the result file"})
@@ -254,8 +303,18 @@ Format<RunConfig> run_format() {
       .add(&RunConfig::end_after_phase, optional(integer<std::int64_t>(0, 1000), "the last phase"),
            {.name = "end_after_phase",
             .doc = "end the run after this phase; epoch counts still refer to the full-length run"})
-      .append(memory_keys());
-  return table(fields, {.section = true});
+      .append(memory_keys())
+      .check(has_one_unit);
+  Format<RunConfig> format = table(fields, {.section = true});
+  format.write = [write = format.write](const RunConfig& run) {
+    Value keys = write(run);
+    if (run.rounds) mark_as_derived(keys, {"epochs", "steps"}, "rounds");
+    if (run.evaluate_every_rounds)
+      mark_as_derived(keys, {"evaluate_every_epochs", "evaluate_every_steps"},
+                      "evaluate_every_rounds");
+    return keys;
+  };
+  return format;
 }
 
 namespace {

@@ -161,6 +161,9 @@ class ExchangePlan {
   StepKind kind(std::uint32_t step) const {
     return {step == begin_, period_ == 1 || (step - begin_ + 1) % period_ == 0};
   }
+  bool begins_round(std::uint32_t step) const {
+    return period_ == 1 || (step - begin_) % period_ == 0;
+  }
   const Step& of(std::uint32_t step) const {
     if (same_) return steps_.front();
     return !skipped_.empty() && skipped_[step - begin_] ? skipped_step_ : steps_[index(kind(step))];

@@ -65,7 +65,16 @@ RuleStep Gossip::step_of(const Config& config, const StepKind& kind, NodeId node
           .steps = end - begin,
           .node = node,
           .number = step,
-          .seed = config.seed};
+          .seed = config.seed,
+          .rounds = config.rounds};
+}
+
+RuleStep Gossip::local_step(NodeId node, std::uint32_t step) const {
+  RuleStep found = rule_step(node, step);
+  if (!config_.skips || !config_.rounds) return found;
+  const Turn turn = found.turn();
+  found.kind.periodic = turn.done + 1 == turn.steps;
+  return found;
 }
 
 std::vector<bool> Gossip::left_out(const Rule& rule, const Config& config) {
@@ -183,7 +192,14 @@ void Gossip::compute(NodeId node, Outbox& outbox) {
   const std::size_t next = plan_.place(state.now).exchange;
   state.computing = true;
   if (skips(node, state.now.step)) return outbox.skip(state.now.step);
-  if (outbox.learning()) rule_->prepare(rule_step(node, state.now.step), outbox);
+  if (outbox.learning()) {
+    const RuleStep step = local_step(node, state.now.step);
+    if (plan_.begins_round(state.now.step)) {
+      rule_->on_round_start(step, outbox);
+      if (config_.calls_round_hooks) outbox.call_round_hook(RoundEdge::kStart);
+    }
+    rule_->prepare(step, outbox);
+  }
   outbox.compute(state.now.step);
   if (next < plan.size() && plan.exchanges[next].order == Order::kCombineThenAdapt)
     begin_exchange(node, outbox);
@@ -191,10 +207,14 @@ void Gossip::compute(NodeId node, Outbox& outbox) {
 
 void Gossip::adapt(NodeId node, Outbox& outbox) {
   const Tag now = at(node).now;
-  if (outbox.learning() && !skips(node, now.step)) {
-    RuleStep step = rule_step(node, now.step);
+  if (outbox.learning()) {
+    RuleStep step = local_step(node, now.step);
     if (std::holds_alternative<PushSum>(mixing_)) step.weight = push_weight(node, now.step);
-    rule_->adapt(step, outbox);
+    if (!skips(node, now.step)) rule_->adapt(step, outbox);
+    if (step.kind = plan_.kind(now.step); step.kind.periodic) {
+      if (config_.calls_round_hooks) outbox.call_round_hook(RoundEdge::kEnd);
+      rule_->on_round_end(step, outbox);
+    }
   }
   if (plan_.place(now).exchange < plan_.of(now.step).size())
     begin_exchange(node, outbox);
@@ -401,11 +421,25 @@ void Gossip::mix_by_weights(NodeId node, std::span<const Message> received, Outb
       terms_.push_back({came ? next++->version : kNoVersion, scale * from.weight, variable});
     }
     CONSIM_ASSERT(next == received.end(), node, now.step, now.round);
+    if (config_.weight) weight_terms(node, terms_.size() > row.size(), row);
     if (robust != nullptr)
       outbox.aggregate(terms_, *robust);
     else
       outbox.combine(variable, terms_, what.slice);
   });
+}
+
+// Scales each term by the weight of its client, and keeps their sum.
+void Gossip::weight_terms(NodeId node, bool has_self,
+                          std::span<const topologies::MixingWeight> row) {
+  const std::size_t first = has_self ? 1 : 0;
+  double before = 0, after = 0;
+  for (std::size_t k = 0; k < terms_.size(); ++k) {
+    before += terms_[k].weight;
+    terms_[k].weight *= config_.weight(k < first ? node : row[k - first].column, at(node).now.step);
+    after += terms_[k].weight;
+  }
+  for (Term& term : terms_) term.weight *= before / after;
 }
 
 void Gossip::next_round(NodeId node, Tag tag) {

@@ -70,12 +70,14 @@ class Gossip final : public Algorithm {
     bool begins_with_others = false;  ///< whether the members differ from the last phase's
     /// The steps that the rule's schedules span; by default `steps`.
     std::optional<StepRange> schedule = {};
-    Quorum quorum = {};  ///< a fraction below 1 requires a rule that never gossips
-    AverageWeight weight = {};
+    Quorum quorum = {};         ///< a fraction below 1 requires a rule that never gossips
+    AverageWeight weight = {};  ///< also scales the W of a rule that mixes ByWeights (round.h)
     bool has_client_variables = false;  ///< whether any state follows the clients
     /// Returns whether a node has no mini-batch in a step. It then only takes part in the step's
     /// exchanges, none of which may overlap with a gradient. Null if no step is skipped.
     std::function<bool(NodeId, std::int64_t)> skips = {};
+    std::shared_ptr<const Rounds> rounds = {};  ///< what the rule sees; required with `skips`
+    bool calls_round_hooks = false;             ///< whether the nodes' models have any
   };
 
   Gossip(std::unique_ptr<const Rule> rule, const topologies::MixingSequence& mixing,
@@ -150,6 +152,8 @@ class Gossip final : public Algorithm {
     return step_of(config_, plan_.kind(step), node, step);
   }
 
+  /// Like rule_step, for a step with a mini-batch: the client's last one of a round is periodic.
+  RuleStep local_step(NodeId node, std::uint32_t step) const;
   bool skips(NodeId node, std::uint32_t step) const {
     return config_.skips && config_.skips(node, step);
   }
@@ -182,6 +186,7 @@ class Gossip final : public Algorithm {
   void mix(NodeId node, Outbox& outbox);
   void mix_by_edge(NodeId node, std::span<const Message> received, Outbox& outbox);
   void mix_by_weights(NodeId node, std::span<const Message> received, Outbox& outbox);
+  void weight_terms(NodeId node, bool has_self, std::span<const topologies::MixingWeight> row);
   void test(NodeId node, Outbox& outbox);
   void collective_done(NodeId node, const CollectiveDone& done, Outbox& outbox);
   void mixed(NodeId node, Tag exchange, Outbox& outbox);

@@ -35,6 +35,12 @@ bool has_fixed_exchanges(const RuleConfig& config) {
       []<class Config>(const Config&) { return requires { Config::kFixedExchanges; }; }, config);
 }
 
+bool has_rounds(const RuleConfig& config) {
+  return std::holds_alternative<FedAvg::Config>(config) ||
+         std::visit([]<class Config>(const Config&) { return requires { Config::kHasRounds; }; },
+                    config);
+}
+
 Slice first_fragment(const RuleConfig& config) {
   const Mixing mixing = rule_of(config)->mixing();
   if (const auto* pieces = std::get_if<ByPieces>(&mixing))

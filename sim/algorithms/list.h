@@ -76,6 +76,8 @@ inline std::unique_ptr<const Rule> rule_of(const RuleConfig& config) {
 bool is_users_own(const RuleConfig& config);
 /// Returns whether the rule is incompatible with gossip_rounds, control and mixing_scale.
 bool has_fixed_exchanges(const RuleConfig& config);
+/// Returns whether the algorithm takes the keys of a round (round.h).
+bool has_rounds(const RuleConfig& config);
 /// Returns the first of the fragments that gossip splits the model into, or the whole model.
 Slice first_fragment(const RuleConfig& config);
 /// Returns the number of those fragments.

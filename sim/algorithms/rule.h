@@ -12,7 +12,9 @@
 //   combine then adapt      gradient and exchanges at the same time, each mixed(k);  adapt
 //   combine then compute    exchanges, each mixed(k);  gradient at the new x;  adapt
 //
-// prepare runs before each gradient. It may move x, at which the gradient is evaluated.
+// prepare runs before each gradient. It may move x, at which the gradient is evaluated. A round is
+// period() steps (sim/algorithms/round.h): on_round_start precedes its first prepare, and
+// on_round_end follows its last adapt.
 //
 // Example, D²:  X <- W(X̃ + C),  C <- X − X̃  with the local step X̃:
 //
@@ -28,11 +30,13 @@
 // To add an algorithm, write a class with these hooks and a Config that describes its keys, and add
 // it to sim/algorithms/list.h. Algorithms that gossip also get the keys gossip_rounds, control and
 // mixing_scale, unless Config declares `kFixedExchanges`. Algorithms that can run with exact
-// averages only get the keys quorum and grace if Config declares `kHasQuorum`.
+// averages only get the keys quorum and grace if Config declares `kHasQuorum`. Synchronous
+// algorithms get the keys of a round if Config declares `kHasRounds`.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -41,6 +45,7 @@
 
 #include "base/description/forward.h"
 #include "sim/kernel/outbox.h"
+#include "sim/learning/learner/rounds.h"
 #include "sim/learning/optimizers/optimizer.h"
 
 namespace consim::topologies {
@@ -74,7 +79,7 @@ struct Exchange {
 /// the topology count as one phase here.
 struct StepKind {
   bool first = false;
-  bool periodic = false;  ///< the last of Rule::period() steps
+  bool periodic = false;  ///< the last of Rule::period() steps, or of the client's local epochs
 };
 
 /// Read-only information about a node's current step.
@@ -86,8 +91,20 @@ struct RuleStep {
   double last_rate = 0;               ///< previous learning rate η′; η in a phase's first step
   std::uint32_t done = 1, steps = 1;  ///< steps of the phase: so far (with this one), and total
   NodeId node = 0;
-  std::uint32_t number = 0;  ///< index of the step in the run, from 0
-  std::uint64_t seed = 0;    ///< the run's seed
+  std::uint32_t number = 0;                   ///< index of the step in the run, from 0
+  std::uint64_t seed = 0;                     ///< the run's seed
+  std::shared_ptr<const Rounds> rounds = {};  ///< null outside of a run, and if it is asynchronous
+
+  /// Returns the index of the round in the run, from 0. Without `rounds`, each step is one.
+  std::int64_t round() const { return rounds ? rounds->at(number).number : number; }
+  /// Returns the node's client, with its samples and its steps in this round.
+  Turn turn() const {
+    return rounds ? rounds->turn(rounds->client(node, number), number) : Turn{node};
+  }
+  /// Returns the clients of this round, with their shares of an exact average.
+  std::vector<Participant> participants() const {
+    return rounds ? rounds->participants(number) : std::vector<Participant>();
+  }
 
   /// Returns part / η, which turns a parameter difference into a gradient. Returns 0 if η = 0,
   /// since x then doesn't depend on the gradient.
@@ -287,6 +304,11 @@ class Rule {
   /// Returns whether, with client sampling, the average that precedes a round delivers the model to
   /// that round's clients, which then need no further message.
   virtual bool averages_for_next_clients() const { return false; }
+  /// Runs before the first prepare of a round, when the node has the client's variables. Only
+  /// synchronous rules have rounds.
+  virtual void on_round_start(const RuleStep&, Outbox&) const {}
+  /// Runs after the client's last adapt of a round, before the exchanges that follow it.
+  virtual void on_round_end(const RuleStep&, Outbox&) const {}
 };
 
 }  // namespace consim::sim

@@ -233,6 +233,7 @@ struct Engine::IntentVisitor {
     engine.swarm_->call(node, engine.outbox_.function(intent), engine.outbox_.terms(intent.reads));
   }
   void operator()(Forget intent) const { engine.swarm_->forget(node, intent.variable); }
+  void operator()(CallRoundHook intent) const { engine.swarm_->call_round_hook(node, intent.edge); }
   void operator()(const EnterMixing& intent) const {
     engine.swarm_->enter_mixing(node, intent.step);
   }

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "sim/kernel/event.h"
+#include "sim/learning/learner/node_models.h"
 #include "sim/learning/operations/aggregation.h"
 #include "sim/learning/operations/tensor_function.h"
 #include "sim/learning/operations/variable.h"
@@ -148,6 +149,11 @@ struct EnterMixing {
   std::uint32_t step = 0;
   bool operator==(const EnterMixing&) const = default;
 };
+/// Lets the node's model act at an edge of a round (sim/learning/learner/node_models.h).
+struct CallRoundHook {
+  RoundEdge edge = RoundEdge::kStart;
+  bool operator==(const CallRoundHook&) const = default;
+};
 /// Ends the node's logical step `step` with the current x. The step took `rounds` gossip rounds and
 /// `tests` checks of the consensus distance.
 struct EndStep {
@@ -158,7 +164,7 @@ struct EndStep {
 };
 
 using Intent = std::variant<Compute, Apply, Send, Combine, Aggregate, Drop, Compress, Map, Forget,
-                            Join, EnterMixing, EndStep, CallTensorFunction>;
+                            Join, EnterMixing, EndStep, CallTensorFunction, CallRoundHook>;
 
 class Outbox {
  public:
@@ -221,6 +227,9 @@ class Outbox {
   }
   void enter_mixing(std::uint32_t step) {
     if (learning_) intents_.push_back(EnterMixing{step});
+  }
+  void call_round_hook(RoundEdge edge) {
+    if (learning_) intents_.push_back(CallRoundHook{edge});
   }
   void end_step(std::uint32_t step, std::uint32_t rounds, std::uint32_t tests = 0) {
     intents_.push_back(EndStep{step, rounds, tests});

@@ -7,6 +7,17 @@
 #include "sim/learning/operations/column_kernels.h"
 
 namespace consim::sim {
+namespace {
+
+// A custom model's buffers may be constants of any type, which rounding must not change.
+template <class T>
+void keep_common_values(std::span<T> mean, std::span<const T* const> values) {
+  for (std::size_t k = 0; k < mean.size(); ++k)
+    if (std::ranges::all_of(values, [&](const T* one) { return one[k] == values.front()[k]; }))
+      mean[k] = values.front()[k];
+}
+
+}  // namespace
 
 // The task counts as a writer of the buffers, so that the next one waits for it.
 SentBuffers::SharedCopy SentBuffers::copy_of(NodeId node) {
@@ -31,7 +42,8 @@ SentBuffers::SharedCopy SentBuffers::sum_of(std::span<const Term> terms, bool is
   }
   if (parts.size() == 1 && parts.front().second == 1) return parts.front().first;
   SharedCopy sum = std::make_shared<Copy>();
-  const auto add = [&store = work_.store, parts, sum, is_plain_mean] {
+  const auto add = [&store = work_.store, parts, sum, is_plain_mean,
+                    has_constants = work_.learner.layout().has_effects] {
     sum->bytes.resize(store.bytes_of_buffers());
     with_type(store.scalar, [&]<class T>(T) {
       std::vector<const T*> values;
@@ -45,6 +57,7 @@ SentBuffers::SharedCopy SentBuffers::sum_of(std::span<const Term> terms, bool is
         sim::average<T>(out, values);
       else
         sim::combine<T>(out, weighted);
+      if (has_constants) keep_common_values<T>(out, values);
     });
   };
   sum->writer = work_.submit(CallFunction{.work = add}, after);

@@ -17,6 +17,7 @@ import torch
 from torch import Tensor
 
 from consim import _engine
+from consim._state import round_hooks
 from consim._state.attributes import Saved
 from consim._state.client_state import ClientState
 from consim._state.node_state import Form, is_saved
@@ -61,11 +62,23 @@ class LocalNodes:
                 self.made[node].context._place = rows.choice[:3]
                 if self._optimizer:
                     self._optimizer.attach(self.made[node], rows, seed + 1)
-        elif (last := self.made[node].context._place) and last[1] != rows.choice.client:
+        elif (last := self.made[node].context._place) and self._hands_over(last, rows.choice):
             with self._modes():
                 self._client_state.check_hand_over(self.made[node])
         self.made[node].context._place = rows.choice[:3]
         return self.made[node]
+
+    def _hands_over(self, last: tuple[int, int, int], choice: Choice) -> bool:
+        """Whether the node has another client since its last call, or has averaged its buffers."""
+        rounds = self._replicas.common.rounds if self._client_state.averages_buffers else None
+        return last[1] != choice.client or bool(rounds and rounds.at(last[2])[0] != rounds.at(choice.steps)[0])
+
+    def call_round_hook(self, rows: Rows, name: str, seed: int) -> None:
+        with self.locks[rows.choice.node]:
+            replica = self.replica(rows, seed)
+            with self._modes():
+                self._replicas.call_round_hook(replica, rows, name, seed)
+                self._replicas.guards.after_step()
 
     def needs_replica(self, node: int) -> bool:
         return self._optimizer is not None or node in self.made
@@ -179,8 +192,8 @@ class Hosts(Protocol):
 
 
 class Nodes:
-    def __init__(self, replicas: Replicas, hosts: Hosts) -> None:
-        self._replicas, self._hosts = replicas, hosts
+    def __init__(self, replicas: Replicas, hosts: Hosts, seed: int) -> None:
+        self._replicas, self._hosts, self._seed = replicas, hosts, seed
         self._places: dict[int, int] = {}  # the node that has each owner's optimizer
         self._waiting: dict[int, bytes] = {}  # optimizers of a checkpoint before version 13
 
@@ -193,6 +206,13 @@ class Nodes:
 
     def set_attributes(self, node: int, attributes: bytes) -> None:
         self._hosts.host_of(node).set_attributes(node, attributes)
+
+    def call_round_hook(self, is_end: bool, node: int, step: int, x: Any, buffers: Any) -> None:
+        assert self._replicas.common.rounds is not None
+        client = self._replicas.common.rounds.client(node, step)
+        seed = int(numpy.random.SeedSequence([self._seed, client, step, is_end]).generate_state(1, numpy.uint64)[0]) >> 2
+        rows = Rows(x, buffers, _NO_ROW, Choice(node, client, step, is_own=True))
+        self._hosts.host_of(node).call_round_hook(rows, round_hooks.END if is_end else round_hooks.START, seed)
 
     def add_to_mean(self, node: int, mean: bytes, k: int) -> bytes:
         return bytes(self._hosts.host_of(node).add_to_mean(node, mean, k))

@@ -18,9 +18,9 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from consim import _engine
-from consim.rule import Rule
+from consim.rule import ROUND_HOOKS, Rule, unused_round_hooks
 
-_HOOKS = {"skip_exchanges", "leaves_out", "prepare", "adapt", "receive", "receive_all", "mixed"}
+_HOOKS = {"skip_exchanges", "leaves_out", "prepare", "adapt", "receive", "receive_all", "mixed", *ROUND_HOOKS}
 _GROWING = {"append", "appendleft", "extend", "insert"}
 _ADVICE = "keep a node's state in Rule.variables, and use step.number for schedules and step.random() for randomness"
 
@@ -29,7 +29,7 @@ class Instances:
     """Makes the copies of a rule that the engine calls, one per phase, and observes their attributes."""
 
     def __init__(self, rule: Rule, notes: Sequence[str] = ()) -> None:
-        self.rule, self._notes = rule, list(notes)
+        self.rule, self._notes = rule, [*notes, *unused_round_hooks(rule)]
         self._watched: list[tuple[Rule, dict[str, bytes]]] = []
         self._initial: dict[int, tuple[Any, bytes]] = {}  # the copies share most values
 

@@ -1,41 +1,135 @@
-"""Checks `cluster.client_state` against the parts of a custom model that the engine can't see.
+"""Decides who owns each part of a custom model's state, from `cluster.client_state` and PyTorch's own categories.
 
-The engine moves only the private columns of a node's rows."""
+A *buffer* is what a module has registered as one, outside of frozen submodules. All else that isn't trained is an
+*attribute*, including frozen parameters. The row of a node holds the buffers, and the attributes that trial steps have
+changed (node_state.py). Being in the row never changes a declared owner."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import enum
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
+from torch import nn
+
 from consim import _engine
-from consim._state.node_state import is_saved
+from consim._state import reach
+from consim._state.node_state import MAX_BUFFER_BYTES, Form, is_saved
 from consim._state.replica import Replica
 
+_KEY = "cluster.client_state.attributes"
 _STAYS = (
     "cluster.client_state.tensors: {} can't follow its client, since it is neither trained nor a float32 buffer of "
     'fixed shape; set cluster.client_state.attributes to "client"'
 )
-_INHERITED = (
-    "cluster.clients: a sampled client inherits attributes of the model that another client has changed; set "
-    'cluster.client_state.attributes to "client" or "node"'
-)
+
+
+class Owner(enum.IntEnum):
+    """As StateOwner in sim/learning/learner/learner.h."""
+
+    MODEL, UNDECLARED, NODE, CLIENT = range(4)
+
+
+class Kind(enum.Enum):
+    BUFFER = enum.auto()
+    STATISTICS = enum.auto()  # a buffer of a frozen submodule in training mode, which the forward pass may update
+    FROZEN = enum.auto()  # a frozen parameter, or any other buffer of a frozen submodule
+    PLAIN = enum.auto()
+
+
+class Kinds:
+    """The category of each slot of a replica."""
+
+    def __init__(self, replica: Replica) -> None:
+        self._modules, self._trained = replica.inside.modules, set(map(id, replica.parameters.tensors))
+        self._registered: dict[tuple[int, str], Kind] = {}
+        self._add(replica.model, is_frozen=False)
+        if (loss := reach.loss_module(replica.loss)) is not None:
+            self._add(loss, self._is_frozen(loss))
+
+    def of(self, slot: reach.Slot) -> Kind:
+        if not slot.container.is_registry or slot.key is reach.WHOLE:
+            return Kind.PLAIN
+        return self._registered.get((id(self._modules[slot.container.module]), slot.key), Kind.FROZEN)
+
+    def _is_frozen(self, module: nn.Module) -> bool:
+        own = set(map(id, module.parameters()))
+        return bool(own) and own.isdisjoint(self._trained)
+
+    def _add(self, module: nn.Module, is_frozen: bool) -> None:
+        kind = Kind.BUFFER if not is_frozen else Kind.STATISTICS if module.training else Kind.FROZEN
+        for key in module._buffers.keys():  # noqa: SIM118 - TorchScript's has no iterator
+            self._registered.setdefault((id(module), key), kind)
+        for child in module.children():
+            self._add(child, is_frozen or self._is_frozen(child))
 
 
 class ClientState(NamedTuple):
-    """As PrivateState in the engine."""
+    """The scenario's keys that concern ownership."""
 
     is_private: Callable[[str], bool] = lambda name: False
     moves_attributes: bool | None = None  # None if their owner isn't declared
+    samples_clients: bool = False
+    averages_buffers: bool = False
+
+    def owners(self, replica: Replica) -> list[Owner]:
+        """Returns the owner of each block of the row."""
+        kinds, entries = Kinds(replica), replica.state.entries.values()
+        return [self._owner(kinds.of(one.slot), one.is_buffer) for one in entries for _ in one.form.leaves]
+
+    def _owner(self, kind: Kind, fits_float32: bool = True) -> Owner:
+        if kind is Kind.BUFFER and (fits_float32 or self.averages_buffers or not self.moves_attributes):
+            return Owner.MODEL
+        if self.moves_attributes is not None:
+            return Owner.CLIENT if self.moves_attributes else Owner.NODE
+        return {Kind.STATISTICS: Owner.MODEL, Kind.FROZEN: Owner.NODE}.get(kind, Owner.UNDECLARED)
+
+    def buffers_for_row(self, replica: Replica) -> Iterator[str]:
+        """Yields the buffers that the row must hold, whether or not the trial steps change them."""
+        kinds = Kinds(replica) if self.averages_buffers or self.moves_attributes else None
+        for name, (slot, one) in replica.inside.named_tensors.items() if kinds else ():
+            if kinds and name not in replica.state.entries and (form := Form.of(one)):
+                is_kept = 4 * one.numel() <= MAX_BUFFER_BYTES or is_saved(slot, replica.inside)
+                if is_kept and self._owner(kinds.of(slot), not form.leaves[0].is_wide) is Owner.MODEL:
+                    yield name
+
+    def note_undeclared(self, replica: Replica, changed: Iterable[reach.Slot]) -> None:
+        """Names the attributes whose treatment the user hasn't chosen. The replica must be active."""
+        if not (self.samples_clients or self.averages_buffers):
+            return
+        kinds, entries, note = Kinds(replica), replica.state.entries, replica.findings.note
+        found = {one.name: kinds.of(one) for one in changed if not self.is_private(one.name)}
+        if self.moves_attributes is not None:
+            if self.averages_buffers and (names := [name for name, kind in found.items() if kind is Kind.STATISTICS]):
+                note(f"algorithm.average_buffers: leaves out {_listed(names)} of a frozen submodule, as {_KEY} says")
+            return
+        names = [name for name, kind in found.items() if kind in (Kind.FROZEN, Kind.PLAIN)]
+        averaged = [name for name in names if self.averages_buffers and name in entries and found[name] is Kind.PLAIN]
+        kept, advice = [name for name in names if name not in averaged], f'set {_KEY} to "client" or "node"'
+        if averaged:
+            note(f"algorithm.average_buffers: it averages the attributes {_listed(averaged)} too; if not wanted, {advice}")
+        if kept and self.samples_clients:
+            note(
+                f"cluster.clients: a sampled client inherits the model's attributes {_listed(kept)} from another "
+                f"client; {advice}"
+            )
+        elif kept:
+            note(f"algorithm.average_buffers: the attributes {_listed(kept)} are no buffers, and stay on each node")
 
     def check_hand_over(self, replica: Replica) -> None:
-        """Reports what a client leaves behind in its node's replica, which must not be active."""
+        """Reports what a round leaves behind in its node's replica, which must not be active."""
         if self.moves_attributes or replica.is_unchanged():
             return
         with replica.active(runs_code=False):
-            for change in replica.changes(thorough=False):
-                if change.slot.container.is_registry and replica.state.carries(change.name):
-                    continue
-                if is_saved(change.slot, replica.inside) and self.is_private(change.name):
-                    raise _engine.InputError(_STAYS.format(change.name))
-                if self.moves_attributes is None and not replica.findings.attribute_bytes:  # else the engine has a note
-                    replica.findings.note(_INHERITED)
+            changes = [one.slot for one in replica.changes(thorough=False)]
+            left = [one for one in changes if not (one.container.is_registry and replica.state.carries(one.name))]
+            for slot in left if self.samples_clients else ():
+                if is_saved(slot, replica.inside) and self.is_private(slot.name):
+                    raise _engine.InputError(_STAYS.format(slot.name))
+            if late := [one for one in left if one.name not in replica.findings.named]:
+                replica.findings.named.update(one.name for one in late)
+                self.note_undeclared(replica, late)
+
+
+def _listed(names: list[str]) -> str:
+    return ", ".join(sorted(names)[:4]) + (f" and {len(names) - 4} more" if len(names) > 4 else "")

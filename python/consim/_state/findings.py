@@ -21,6 +21,7 @@ class Findings:
     has_cpu_optimizer: bool = False  # it runs on the CPU, although the model doesn't
     draws: bool = False  # steps draw random numbers, so threads take turns
     attribute_bytes: int = 0  # the size of what steps change besides the rows
+    named: set[str] = dataclasses.field(default_factory=set)  # the state whose owner has been checked
     computes_loss: bool = False  # the model's outputs include its loss, as those of Hugging Face models do
     output_bytes: int = 0  # size of the model's outputs for one sample
     notes: list[str] = dataclasses.field(default_factory=list)

@@ -22,7 +22,7 @@ from consim._state.snapshot import Change, is_dense, write
 from consim._torch.nested import tensors_in
 
 _EXACT = 2**24  # float32 holds all integers up to here
-_MAX_BUFFER_BYTES = 1 << 20  # nodes share a larger buffer until it changes, unless a result file must have it
+MAX_BUFFER_BYTES = 1 << 20  # nodes share a larger buffer until it changes, unless a result file must have it
 _NUMBERS = ("bool", "int", "float")
 
 
@@ -151,7 +151,7 @@ def row_slots(
     known = {slot.name: slot for slot, _ in reversed(inside.tensors) if slot.container.is_registry}
 
     def is_in_row(name: str, one: Tensor) -> bool:
-        is_small = 4 * one.numel() <= _MAX_BUFFER_BYTES
+        is_small = 4 * one.numel() <= MAX_BUFFER_BYTES
         return name in more or (one.dtype == torch.float32 and (is_small or is_saved(known[name], inside)))
 
     buffers = [name for name, one in model.named_buffers() if is_in_row(name, one)]

@@ -13,6 +13,7 @@ import numpy
 import torch
 from torch import Tensor, nn
 
+from consim import _engine
 from consim._state import reach
 from consim._state.findings import Findings
 from consim._state.frozen import FrozenWeights
@@ -32,6 +33,9 @@ class Choice(NamedTuple):
     steps: int = 0
     is_own: bool = False
     attributes: bytes = b""
+
+
+TRIAL = Choice(node=0, client=0)  # a new model, at the start of the first round
 
 
 class Rows(NamedTuple):
@@ -63,6 +67,7 @@ class Common:
     keeps_rows: bool = False  # whether parameters keep their memory between calls, which is faster
     initial: dict[str, Tensor] = dataclasses.field(default_factory=dict)  # the untrained tensors, by name
     spare_rows: list[Tensor] = dataclasses.field(default_factory=list)
+    rounds: _engine.Rounds | None = None  # those of the run whose nodes have started
 
 
 class Replica:
@@ -76,7 +81,7 @@ class Replica:
     def __init__(self, model: nn.Module, loss: Any, common: Common, loan: Loan | None = None) -> None:
         self.model, self.loss, self.device, self.findings = model, loss, common.device, common.findings
         self._common, self._loan = common, loan or contextlib.nullcontext()
-        self.context, self.passes_context = Context(common.params), common.passes_context
+        self.context, self.passes_context = Context(common.params, lambda: common.rounds), common.passes_context
         self.optimizers: dict[int, Any] = {}
         self.keeps_row, self.was_loaded, self._is_unchanged = common.keeps_rows, False, True
         with self._loan:

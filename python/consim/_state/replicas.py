@@ -16,7 +16,7 @@ from torch import Tensor, nn
 
 from consim._fingerprint.source import is_library_file
 from consim._output.state_dicts import LOSS
-from consim._state import loan, reach
+from consim._state import loan, reach, round_hooks
 from consim._state.archive import Vocabulary
 from consim._state.attributes import Attributes
 from consim._state.findings import Findings
@@ -24,9 +24,10 @@ from consim._state.frozen import FrozenWeights
 from consim._state.guards import Guards
 from consim._state.node_state import row_slots
 from consim._state.parameters import LARGE_ROW
-from consim._state.replica import Choice, Common, Replica, Rows
+from consim._state.replica import TRIAL, Common, Replica, Rows
 from consim._state.snapshot import Containers, are_same, is_dense
-from consim._torch import compat
+from consim._torch import compat, torch_state
+from consim._torch.nested import tensor_of
 from consim.context import Params, keyword
 
 _locks: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
@@ -95,6 +96,7 @@ class Replicas:
                 self._initial = [_initial_value(given[name], one) for name, one in self.first.trained.items()]
                 self.initial_state = self.first.state.current(numpy.full(self.first.state.size, math.nan, "float32"))
                 _note_modes(self.first.model, findings)
+                self.has_round_hooks = round_hooks.exist(self.first, findings.note)
             self._borrowing = borrowing.pop_all()
         shared = [self.outside, of_optimizer]
         code = [one for part in shared for one in part.code if not _is_library_function(one)]
@@ -114,8 +116,8 @@ class Replicas:
             uncopied = {*self.common.trained, *self.common.frozen.given}
             return Replica(*self._base, self.common, loan.Loan(self._inside, self._contents, uncopied))
 
-    def copy(self, rows: Rows) -> Replica:
-        """Returns a replica with the attributes of `rows.choice`."""
+    def copy(self, rows: Rows, starts_round: bool = True) -> Replica:
+        """Returns a replica with the attributes of `rows.choice`. That of a trial step has started its round."""
         replica = self.make()
         replica.context._place = rows.choice[:3]
         attributes = rows.choice.attributes or self.attributes.initial
@@ -123,13 +125,30 @@ class Replicas:
             with replica.active():
                 replica.load_state(rows.state)
             self.attributes.load(replica, attributes)
+        if starts_round and rows.choice == TRIAL:
+            self.try_round_hook(replica, rows, round_hooks.START)
         return replica
+
+    def call_round_hook(self, replica: Replica, rows: Rows, name: str, seed: int) -> None:
+        """Updates the rows."""
+        generators = [*replica.inside.generators, *self.outside.generators]
+        with self.common.turn, torch_state.seeded(seed, replica.device, generators), replica.loaded(rows):
+            round_hooks.call(replica, name)
+            tensor_of(rows.parameters).copy_(replica.parameters.values())
+            rows.state[:] = replica.state.current(rows.state)
+
+    def try_round_hook(self, replica: Replica, rows: Rows, name: str) -> None:
+        """Changes only the replica's attributes, so that trial steps on these rows can be compared."""
+        if self.has_round_hooks:
+            copies = rows._replace(parameters=tensor_of(rows.parameters).clone(), state=rows.state.copy())
+            self.call_round_hook(replica, copies, name, seed=0)
 
     @contextlib.contextmanager
     def temporary(self, rows: Rows) -> Iterator[Replica]:
         """Yields a `copy`. The batches of an evaluation share one, unless they write to its tensors."""
         state = b"" if self.first.state.has_only_buffers else rows.state.tobytes()
-        wanted = rows.choice.attributes or self.attributes.initial, state
+        is_hooked = self.has_round_hooks and rows.choice == TRIAL
+        wanted = rows.choice.attributes or self.attributes.initial, state, is_hooked
         mine = self._spare.pop(threading.get_ident(), None)
         if mine is None or mine[0] != wanted:
             new = self.copy(rows)
@@ -162,7 +181,7 @@ class Replicas:
         """Returns new rows for a trial step of node 0."""
         parameters, out = (numpy.empty(self.first.size, numpy.float32) for _ in range(2))
         self.write_initial(parameters)
-        return Rows(parameters, self.initial_state.copy(), out, Choice(0, 0))
+        return Rows(parameters, self.initial_state.copy(), out, TRIAL)
 
     def close(self) -> None:
         self._spare.clear()

@@ -18,6 +18,7 @@ from consim import _engine
 from consim._cost import unwritten
 from consim._cost.operators import Call, Counter, without_counters
 from consim._data.batches import Batches, Settings
+from consim._state import round_hooks
 from consim._state.findings import Findings
 from consim._state.skeleton import IS_AVAILABLE, is_large, is_meta, skeleton
 from consim._task import model_info
@@ -56,6 +57,7 @@ class Timing:
             batch = self._batches.plain(numpy.asarray(samples))
             parts = [one.collated() for one in ([batch] if size is None else batch.split(size))]
         with precision.step(), skeleton(task.model, task.loss, task.params) as replica:
+            round_hooks.call(replica, round_hooks.START)
             objective = task.objective(replica)
             pairs = [objective.pair(each(part, lambda one: one.cpu().contiguous())) for part in parts]
             with Counter(replica.model, precision.has_autocast) as counter:

@@ -105,12 +105,10 @@ class Runner:
         """Makes the rows hold the state that a result file has arrays for."""
         self.findings.in_row = {**node_state.forms_in(shapes), **self.findings.in_row}
 
-    def configure(
-        self, learning_rate: float, has_step_time: bool, is_private: Callable[[str], bool], moves: bool | None
-    ) -> None:
-        """Takes the scenario's keys for a custom model. The last two are those of `cluster.client_state`."""
+    def configure(self, learning_rate: float, has_step_time: bool, *ownership: Any) -> None:
+        """Takes the scenario's keys for a custom model. `ownership` has the fields of ClientState."""
         self.learning_rate, self.has_step_time = learning_rate, has_step_time
-        self.client_state = ClientState(is_private, moves)
+        self.client_state = ClientState(*ownership)
 
     def notes(self) -> list[str]:
         """Returns the notes so far, which the engine then reports."""
@@ -169,6 +167,8 @@ class Training:
         self._runner, task, findings = runner, runner.task, runner.findings
         self.precision = Precision(settings.precision, torch.device(task.device), findings.note)
         self.objective, self.micro_batch_size = task.objective, settings.micro_batch_size
+        self._settings = settings
+        self._rounds: _engine.Rounds | None = None
         self.metrics, self.evaluated = task.metrics, runner.evaluated
         if task.loader_batch_size not in (None, settings.batch_size):
             findings.note(
@@ -204,7 +204,7 @@ class Training:
         self._only_worker: Worker | None = None  # that of a backend
         self._pool = processes.Pool(self)
         runner.pools.add(self._pool)
-        self.nodes = Nodes(self.replicas, weakref.proxy(self))
+        self.nodes = Nodes(self.replicas, weakref.proxy(self), settings.seed)
 
     def describe(self) -> _engine.ModelInfo:
         first, local_test = self.replicas.first, self._runner.task.data.local_test
@@ -219,7 +219,15 @@ class Training:
             numerics=" in use" * self.uses_kernels + calls + ", device backend" * self._holds_rows,
             in_processes=self._plan.in_processes,
             moves_gradients=bool(self.replicas.moves_gradients),
+            buffer_owners=self._runner.client_state.owners(first),
+            has_round_hooks=self.replicas.has_round_hooks,
         )
+
+    def use_rounds(self, rounds: _engine.Rounds) -> None:
+        self._rounds = rounds
+        if self._settings.keeps_last_batch:
+            with self._runner.task.train.unopened():
+                trial.check_single_samples(self, rounds, self._settings.batch_size)
 
     def write_initial(self, row: numpy.ndarray) -> None:
         self.replicas.write_initial(row)
@@ -241,6 +249,7 @@ class Training:
     def start_nodes(self, nodes: int) -> None:
         self._pool.close()
         self.replicas.common.spare_rows.clear()
+        self.replicas.common.rounds = self._rounds
         torch_state.release_freed_memory()  # that of the trial steps, which other threads and processes can't reuse
         self._pool.hosts = min(nodes, self._workers)
         self.replicas.common.keeps_rows = 4 * self.replicas.first.size * nodes <= _KEPT_BYTES
@@ -292,7 +301,7 @@ class Training:
         self.uses_kernels = options.allows_kernels and self._suits_kernels()
         size = 2 if runner.is_built_in else settings.batch_size  # enough for batch norm
         batch = trial.read_batch(self, min(size, len(self.batches.train)))
-        trial.train_node(self, self.optimizer, batch, self._holds_rows)
+        trial.train_node(self, self.optimizer, batch, self._holds_rows, runner.client_state)
         if runner.plan:
             return runner.plan
         self.uses_kernels = self.uses_kernels and self._suits_kernels()

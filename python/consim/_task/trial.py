@@ -12,9 +12,11 @@ from consim._data.batches import Batch
 from consim._data.samples import bytes_of
 from consim._gradients.worker import Setup, Worker
 from consim._output.state_dicts import LOSS
+from consim._state import round_hooks
+from consim._state.client_state import ClientState
 from consim._state.findings import RepeatTrial
 from consim._state.loan import iterator_error
-from consim._state.node_state import forms_for_row
+from consim._state.node_state import Form, forms_for_row
 from consim._state.replica import Replica, Rows
 from consim._torch import torch_state
 from consim._torch.nested import as_containers, tensors_in
@@ -40,12 +42,12 @@ def read_batch(training: Setup, size: int) -> Batch:
     return batch
 
 
-def train_node(training: Setup, optimizer: Optimizer | None, batch: Batch, holds_rows: bool) -> None:
-    """Takes two steps as a node would, and records what they change."""
+def train_node(training: Setup, optimizer: Optimizer | None, batch: Batch, holds_rows: bool, owners: ClientState) -> None:
+    """Takes a round of two steps as a node would, and records what they change."""
     replicas, findings = training.replicas, training.replicas.findings
     worker, rows = Worker(training), replicas.initial_rows()
     replicas.attributes.initial = b""
-    node = replicas.copy(rows)
+    node = replicas.copy(rows, starts_round=False)
     if optimizer:
         is_plain = optimizer.attach(node, rows, 0).is_plain
         replicas.attributes.initial = replicas.attributes.save(node)
@@ -56,6 +58,7 @@ def train_node(training: Setup, optimizer: Optimizer | None, batch: Batch, holds
         worker.trial_step(rows, 1, batch)  # finds where the loss is computed, on which the weights depend
         worker.check_micro_batches(rows, batch.copy(), training.micro_batch_size)
     outcomes, state = [], rows.state.copy()
+    replicas.try_round_hook(node, rows, round_hooks.START)
     for is_last in (False, True):
         outcome, drew = worker.trial_step(rows, 1, batch, node)
         outcomes.append(outcome)
@@ -65,7 +68,12 @@ def train_node(training: Setup, optimizer: Optimizer | None, batch: Batch, holds
             replicas.write_initial(rows.parameters)
         # An EMA teacher starts as a copy of the student, so it changes only once the parameters have moved.
         numpy.add(numpy.multiply(rows.parameters, 1.01, out=rows.parameters), 1e-3, out=rows.parameters)
-        _extend_row(node)
+        if is_last:
+            replicas.try_round_hook(node, rows, round_hooks.END)
+        with node.active(runs_code=False):
+            forms = forms_for_row(node.changes(), node.inside)
+        _extend_row(node, {**dict.fromkeys(owners.buffers_for_row(node) if is_last else ()), **forms})
+    _note_owners(node, replicas.initial_state, owners)
     findings.attribute_bytes = len(replicas.attributes.save(node))  # the vocabulary learns
     if findings.viewed & replicas.common.frozen.given.keys():
         raise RepeatTrial
@@ -91,9 +99,16 @@ def _note_views(node: Replica, views: set[str]) -> None:
         )
 
 
-def _extend_row(node: Replica) -> None:
+def _note_owners(node: Replica, initial: numpy.ndarray, owners: ClientState) -> None:
     with node.active(runs_code=False):
-        forms = forms_for_row(node.changes(), node.inside)
+        row, entries = node.state.current(initial), node.state.entries.values()
+        changed = [one.slot for one in entries if row[one.whole].tobytes() != initial[one.whole].tobytes()]
+        changed += [one.slot for one in node.changes()]
+        node.findings.named.update(one.name for one in changed)
+        owners.note_undeclared(node, changed)
+
+
+def _extend_row(node: Replica, forms: dict[str, Form | None]) -> None:
     findings = node.findings
     if not findings.is_layout_stored and (new := forms.keys() - findings.in_row.keys()):
         findings.in_row.update({name: forms[name] for name in new})
@@ -122,6 +137,23 @@ def _check_repeatable(training: Setup, rows: Rows, batch: Batch, first_loss: flo
         raise iterator_error(iterators[0][0].name)
     if not is_repeatable:
         findings.note(_UNREPEATABLE.format("model: the same step gives different losses"))
+
+
+def check_single_samples(training: Setup, rounds: _engine.Rounds, batch_size: int) -> None:
+    """Tries a batch of one sample, if that is the last of some client's epoch. Batch norm may reject it."""
+    clients = [i for i, size in enumerate(rounds.samples) if size % batch_size == 1]
+    number, client = rounds.first_round_of(clients) if clients else (-1, -1)
+    if client < 0:
+        return
+    try:
+        Worker(training).trial_step(training.replicas.initial_rows(), 1, read_batch(training, 1))
+    except (ValueError, RuntimeError, IndexError) as error:
+        size = rounds.samples[client]
+        advice = "set algorithm.drop_last = true" if size > 1 else "algorithm.drop_last keeps it, so give it more samples"
+        raise _engine.InputError(
+            f"algorithm.drop_last: client {client} has {size} samples, so in round {number} its last batch has only "
+            f"one, which the model rejects ({str(error).splitlines()[0]}); {advice}"
+        ) from error
 
 
 def kernels_agree(training: Setup, batch: Batch) -> bool:

@@ -25,6 +25,7 @@ namespace consim::sim {
 class DiLoCo final : public Rule {
  public:
   struct Config {
+    static constexpr bool kHasRounds = true;
     static constexpr bool kFixedExchanges = true;
     static constexpr bool kHasQuorum = true;
     int period = 50;                   ///< H
@@ -40,7 +41,7 @@ class DiLoCo final : public Rule {
 
   DiLoCo(const Config& config, Variables& variables)
       : config_(config),
-        anchor_(variables.declare("anchor")),
+        anchor_(variables.declare_node("anchor")),
         momentum_(variables.declare("outer_momentum")) {}
 
   VariableSet variables() const override { return {anchor_, momentum_}; }

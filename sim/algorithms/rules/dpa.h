@@ -30,6 +30,7 @@ namespace consim::sim {
 class Dpa final : public Rule {
  public:
   struct Config {
+    static constexpr bool kHasRounds = true;
     static constexpr bool kFixedExchanges = true;
     double momentum = 0.9;                          ///< β₁
     double tracking = 0.8;                          ///< β₂

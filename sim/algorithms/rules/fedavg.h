@@ -6,16 +6,11 @@
 //
 // With `cluster.clients` (models/clients.h), there are more clients than nodes, and each round
 // samples its participants. By default p_j = 1, and optimizer state and buffers stay on the node;
-// FedAvg then equals `diloco` with an outer learning rate of 1 and no outer momentum. With
-// `weights = "samples"`, p_j is the client's number of samples, as in Flower's `aggregate`.
-// `optimizer_state = "fresh"` gives each round a new optimizer, and `average_buffers` averages the
-// buffers like x. Traffic: one average per round, which also delivers the model to the next
-// clients. That is 2 models per client through a server, and 2(n − 1)/n with a ring all-reduce.
-//
-// With `local_epochs` = E instead of `period`, client j makes E passes over its own data, and thus
-// takes E ⌈n_j / B⌉ steps for n_j samples and a batch size of B. An epoch of the run then has as
-// many steps as the largest client needs. Smaller clients skip the rest of each epoch, which takes
-// no simulated time.
+// FedAvg then equals `diloco` with an outer learning rate of 1 and no outer momentum. The keys of
+// the round (sim/algorithms/round.h) select the published protocol: local epochs, the clients'
+// numbers of samples as p_j, a new optimizer in each round, and averaged buffers. Traffic: one
+// average per round, which also delivers the model to the next clients. That is 2 models per client
+// through a server, and 2(n − 1)/n with a ring all-reduce.
 //
 //   Gossip run(std::make_unique<FedAvg>(20), w, {.steps = {0, 1000}});
 //
@@ -27,17 +22,16 @@
 #include <optional>
 
 #include "base/description/forward.h"
+#include "sim/algorithms/round.h"
 #include "sim/algorithms/rule.h"
-#include "sim/learning/client_states.h"
 
 namespace consim::sim {
 
 class FedAvg final : public Rule {
  public:
-  enum class Weights : std::uint8_t { kUniform, kSamples };
+  using Weights = ClientWeights;
 
-  /// The run applies `weights` and `optimizer_state` (run/assembly/federated.h), and derives the
-  /// period from `local_epochs` (run/assembly/client_rounds.h).
+  /// Unlike other algorithms, it has the members of RoundConfig itself (scenarios::round_of).
   struct Config {
     static constexpr bool kFixedExchanges = true;
     static constexpr bool kHasQuorum = true;

@@ -24,6 +24,7 @@ namespace consim::sim {
 class Gasloc final : public Rule {
  public:
   struct Config {
+    static constexpr bool kHasRounds = true;
     static constexpr bool kFixedExchanges = true;
     int period = 50;                   ///< H
     double outer_learning_rate = 0.7;  ///< α

@@ -9,11 +9,16 @@ namespace {
 
 class WithoutCode final : public Rule {
  public:
+  explicit WithoutCode(std::uint32_t period) : period_(period) {}
+  std::uint32_t period() const override { return period_; }
   std::optional<Refusal> refused_topology(const topologies::Topology&) const override {
     return Refusal{"a scenario file alone, since its code is in a Python program",
                    "a run from that program: consim.run(…, rule=…)"};
   }
   void adapt(const RuleStep& step, Outbox&) const override { CONSIM_ASSERT(false, step.done); }
+
+ private:
+  std::uint32_t period_;
 };
 
 }  // namespace
@@ -23,7 +28,11 @@ description::Part<GivenRule::Config> GivenRule::Config::part() {
   return {"given", "a custom Python rule, passed to `consim.run`",
           Fields<Config>()
               .add(&Config::name, any_text(),
-                   {.name = "name", .doc = "name of the rule's class", .required = true})
+                   {.name = "name", .doc = "name of the rule's class; set by consim"})
+              .add(&Config::rule_period, optional(integer<std::uint32_t>(1, 0xffff'ffff), "1"),
+                   {.name = "rule_period",
+                    .doc = "the rule's attribute `period`; set by consim",
+                    .incidental = true})
               .add(&Config::identity, any_text(),
                    {.name = "identity",
                     .doc = "fingerprints of the rule's code and attributes; set by consim",
@@ -31,7 +40,7 @@ description::Part<GivenRule::Config> GivenRule::Config::part() {
 }
 
 std::unique_ptr<const Rule> GivenRule::Config::make(Variables& variables) const {
-  if (!code) return std::make_unique<WithoutCode>();
+  if (!code) return std::make_unique<WithoutCode>(rule_period.value_or(1));
   return code->make(variables);
 }
 

@@ -6,7 +6,9 @@
 // The scenario stores only its name. Without the code, a result can be read but not run again.
 #pragma once
 
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/description/forward.h"
@@ -18,9 +20,11 @@ class AnyRule;
 
 struct GivenRule {
   struct Config {
+    static constexpr bool kHasRounds = true;
     std::string name = {};
     std::shared_ptr<const AnyRule> code = {};  ///< null if the caller has passed none
     std::string identity = {};  ///< python/consim/_resume/identity.py writes and compares it
+    std::optional<std::uint32_t> rule_period = {};  ///< that of the code, for readers that lack it
 
     bool operator==(const Config& other) const { return name == other.name; }
     static description::Part<Config> part();

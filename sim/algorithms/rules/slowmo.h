@@ -27,6 +27,7 @@ class SlowMo final : public Rule {
   enum class Base : std::uint8_t { kDsgd, kLocalSgd };
 
   struct Config {
+    static constexpr bool kHasRounds = true;
     static constexpr bool kHasQuorum = true;
     Base base = Base::kDsgd;
     int period = 12;                ///< H
@@ -41,7 +42,7 @@ class SlowMo final : public Rule {
 
   SlowMo(const Config& config, Variables& variables)
       : config_(config),
-        anchor_(variables.declare("anchor")),
+        anchor_(variables.declare_node("anchor")),
         momentum_(variables.declare("slow_momentum")) {}
 
   VariableSet variables() const override { return {anchor_, momentum_}; }

@@ -29,6 +29,7 @@ namespace consim::sim {
 class SparseLoCo final : public Rule {
  public:
   struct Config {
+    static constexpr bool kHasRounds = true;
     static constexpr bool kFixedExchanges = true;
     int period = 50;                 ///< H
     double outer_learning_rate = 1;  ///< α

@@ -31,6 +31,7 @@ namespace consim::sim {
 class StreamingDiLoCo final : public Rule {
  public:
   struct Config {
+    static constexpr bool kHasRounds = true;
     static constexpr bool kFixedExchanges = true;
     int period = 25;                   ///< H
     double outer_learning_rate = 0.7;  ///< α
@@ -47,7 +48,7 @@ class StreamingDiLoCo final : public Rule {
 
   StreamingDiLoCo(const Config& config, Variables& variables)
       : config_(config),
-        anchor_(variables.declare("anchor")),
+        anchor_(variables.declare_node("anchor")),
         momentum_(variables.declare("outer_momentum")),
         moved_(variables.declare("moved")) {}
 

@@ -1,0 +1,50 @@
+"""The methods `on_round_start(context)` and `on_round_end(context)` of a model or a loss module."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any, Protocol
+
+import torch
+from torch import nn
+
+from consim._state import reach
+from consim.context import Context, keyword
+
+START, END = "on_round_start", "on_round_end"
+
+
+class Parts(Protocol):
+    """The parts of a replica that the hooks need."""
+
+    model: nn.Module
+    loss: Any
+    context: Context
+
+
+def call(replica: Parts, name: str) -> None:
+    with torch.no_grad():
+        for hook in list(_methods(replica, name)):
+            if arguments := keyword(hook, 0, value=replica.context):
+                hook(**arguments)
+
+
+def exist(replica: Parts, note: Callable[[str], None]) -> bool:
+    """Returns whether there is a hook. A method without the parameter `context` may have another purpose."""
+    methods = [(name, bool(keyword(one, 0))) for name in (START, END) for one in _methods(replica, name)]
+    for name in (name for name, is_hook in methods if not is_hook):
+        note(f"model: consim doesn't call {name}, since it has no parameter `context` without a default")
+    return any(is_hook for _, is_hook in methods)
+
+
+def _methods(replica: Parts, name: str) -> Iterator[Callable[..., Any]]:
+    """Only the outermost modules with hooks count, so that a model's copy of itself doesn't."""
+    pending = [one for one in (replica.model, reach.loss_module(replica.loss)) if one is not None]
+    seen = set(map(id, pending))
+    for module in pending:
+        own = [one for one in (START, END) if callable(getattr(type(module), one, None))]
+        if name in own:
+            yield getattr(module, name)
+        children = [] if own else [one for one in module.children() if id(one) not in seen]
+        seen.update(map(id, children))
+        pending += children

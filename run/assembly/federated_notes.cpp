@@ -1,0 +1,176 @@
+// The notes on a round's keys, and on state that passes from one client to the next (federated.h).
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <variant>
+
+#include "base/errors.h"
+#include "base/joined.h"
+#include "run/assembly/federated.h"
+#include "run/assembly/private_state.h"
+#include "sim/algorithms/list.h"
+
+namespace consim::run {
+
+using namespace scenarios;
+namespace {
+
+// The notes on one phase.
+class RoundNotes {
+ public:
+  RoundNotes(const Scenario& scenario, const Assembly& parts, std::size_t index)
+      : parts_(parts),
+        index_(index),
+        algorithm_(parts.phases[index].algorithm),
+        round_(round_of(algorithm_)),
+        is_fedavg_(std::holds_alternative<sim::FedAvg::Config>(algorithm_.rule)),
+        table_(algorithm_key(scenario, index) + ".") {}
+
+  std::vector<std::string> of_training() const {
+    return {period(), weights(), evaluations(), optimizer(), buffers(), variables()};
+  }
+  std::vector<std::string> of_timing() const {
+    const auto idle = [&](const char* key, bool is_set) {
+      return is_set ? base::no_effect({table_ + key}, "a timing-only run doesn't train or evaluate")
+                    : "";
+    };
+    return {period(), idle("weights", round_.weights == sim::ClientWeights::kSamples),
+            idle("optimizer_state", round_.optimizer_state != sim::OptimizerState::kNode),
+            round_.average_buffers ? buffers() : ""};
+  }
+
+ private:
+  std::string period() const {
+    if (!sim::is_users_own(algorithm_.rule) || !round_.period) return "";
+    const std::uint32_t own = sim::rule_of(algorithm_.rule)->period();
+    if (own == 1 || (own == round_.period && !round_.local_epochs)) return "";
+    return fmt::format(
+        "{}{} replaces the rule's own period of {}; its hooks get a client's number of steps from "
+        "their step",
+        table_, round_.local_epochs ? "local_epochs" : "period", own);
+  }
+
+  std::string weights() const {
+    const std::vector<std::int64_t>& sizes = parts_.shard_sizes;
+    if (round_.weights == sim::ClientWeights::kSamples)
+      return sizes.empty()
+                 ? base::no_effect({table_ + "weights"}, "no client has more samples than another")
+                 : "";
+    if (sizes.empty() || !(is_fedavg_ || round_.local_epochs)) return "";
+    const auto [least, most] = std::ranges::minmax(sizes);
+    if (10 * most <= 11 * least) return "";
+    return fmt::format(
+        "{}weights: clients with {} to {} samples have equal weights; published FedAvg uses "
+        "\"samples\"",
+        table_, least, most);
+  }
+
+  bool is_evaluated_within_round() const {
+    const auto is_within = [&](std::int64_t steps) {
+      return parts_.rounds->at(steps - 1).end != steps;
+    };
+    const std::int64_t end = parts_.end_of(index_), every = parts_.plan.evaluate_every;
+    if (end == parts_.plan.steps && is_within(end)) return true;
+    if (every == 0) return false;
+    for (std::int64_t k = parts_.phases[index_].start / every + 1; k * every <= end; ++k)
+      if (is_within(k * every)) return true;
+    return false;
+  }
+
+  std::string evaluations() const {
+    const std::optional<int>& epochs = round_.local_epochs;
+    const bool is_weighted =
+        weights_by_samples(parts_.phases[index_]) && !parts_.shard_sizes.empty();
+    if (!(is_weighted || epochs) || !is_evaluated_within_round()) return "";
+    return fmt::format(
+        "{}{}: the run is evaluated or ends within a round, where the averaged model is the "
+        "unweighted mean; make {}, {}, or use run.rounds and run.evaluate_every_rounds",
+        table_, epochs ? "local_epochs" : "weights",
+        epochs ? "run.epochs and run.evaluate_every_epochs multiples of local_epochs"
+               : "run.steps and run.evaluate_every_steps multiples of the period",
+        epochs ? std::int64_t{*epochs} : std::int64_t{rule_of(algorithm_)->period()});
+  }
+
+  std::string optimizer() const {
+    const sim::Learner* learner = parts_.machine.learner.get();
+    const bool has_state =
+        optimizer_rows(parts_) > 0 || (learner != nullptr && learner->custom_optimizer());
+    const std::string key = table_ + "optimizer_state";
+    if (round_.optimizer_state != sim::OptimizerState::kNode) {
+      if (!has_state) return base::no_effect({key}, "the optimizer has no state");
+      if (round_.optimizer_state == sim::OptimizerState::kFresh || parts_.clients_take_turns)
+        return "";
+      return base::no_effect({key}, "each node runs the same client in all rounds");
+    }
+    if (!parts_.clients_take_turns || !has_state) return "";
+    const bool has_key = sim::has_rounds(algorithm_.rule);
+    return fmt::format(
+        "{}: a sampled client inherits another client's optimizer state, such as momentum; {}",
+        has_key ? key : "cluster.clients",
+        has_key ? "use \"fresh\" or \"client\""
+                : "algorithms with a period, such as local_sgd, have the key optimizer_state");
+  }
+
+  // For other algorithms, private_state_notes() names a buffer that clients inherit.
+  std::string buffers() const {
+    const sim::Learner* learner = parts_.machine.learner.get();
+    const std::string key = table_ + "average_buffers";
+    if (!round_.average_buffers)
+      return is_fedavg_ && learner != nullptr && first_shared_buffer(parts_) != nullptr
+                 ? key +
+                       ": buffers such as batch-norm statistics stay on each node; set it to true "
+                       "to average them"
+                 : "";
+    if (learner == nullptr) return base::no_effect({key}, "the run builds no model");
+    const sim::ParameterLayout& layout = learner->layout();
+    if (layout.buffers > sim::width_of(parts_.private_columns.unsent_buffers)) return "";
+    if (layout.buffers == 0) return base::no_effect({key}, "the model has no buffers");
+    const bool has_private = std::ranges::count(layout.buffer_blocks, sim::StateOwner::kModel,
+                                                &sim::ParameterBlock::owner) > 0;
+    return base::no_effect(
+        {key}, has_private ? "all buffers are private"
+                           : "the model has no buffers besides its attributes and frozen parts");
+  }
+
+  // Names the rule's variables that differ between clients, but stay on the node.
+  std::string variables() const {
+    if (!parts_.clients_take_turns) return "";
+    sim::Variables all;
+    const auto rule = make_rule(algorithm_, all);
+    sim::VariableSet left =
+        rule->variables().without(all.of_clients() | all.of_nodes() | rule->common_variables());
+    for (const sim::Exchange& one : all_exchanges(*rule))
+      if (one.exact) left = left.without(one.variables);
+    std::vector<std::string> names;
+    left.for_each([&](sim::Variable one) { names.push_back(all.name(one)); });
+    if (names.empty()) return "";
+    const bool is_custom = sim::is_users_own(algorithm_.rule);
+    return fmt::format(
+        "cluster.clients: a sampled client inherits the {}'s variables {} from another client{}",
+        is_custom ? "rule" : "algorithm", base::joined(names, ", "),
+        is_custom ? "; declare each as a \"client\" or a \"node\" variable"
+                  : ", since they stay on the node");
+  }
+
+  const Assembly& parts_;
+  std::size_t index_;
+  const AlgorithmConfig& algorithm_;
+  sim::RoundConfig round_;
+  bool is_fedavg_;
+  std::string table_;
+};
+
+}  // namespace
+
+std::vector<std::string> federated_notes(const Scenario& scenario, const Assembly& parts) {
+  std::vector<std::string> notes;
+  for (std::size_t i = 0; i < parts.phases.size(); ++i) {
+    const RoundNotes of_phase(scenario, parts, i);
+    for (std::string& note :
+         scenario.run.timing_only ? of_phase.of_timing() : of_phase.of_training())
+      if (!note.empty()) notes.push_back(std::move(note));
+  }
+  return notes;
+}
+
+}  // namespace consim::run

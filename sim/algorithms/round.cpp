@@ -1,0 +1,142 @@
+#include "sim/algorithms/round.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace consim::sim {
+namespace {
+
+bool is_whole_and_prompt(const Exchange& one) { return one.slice.is_whole() && one.delay == 0; }
+
+bool is_opening_average(const Exchange& one) {
+  return one.exact && one.order == Order::kCombineThenCompute && one.variables.has(kModel);
+}
+
+// Whether each round ends with averages that a server could make, and has no other exchanges.
+bool suits_server(const Rule& rule) {
+  const auto is_plain = [](const Exchange& one) {
+    return one.exact && is_whole_and_prompt(one) && one.order == Order::kAdaptThenCombine;
+  };
+  const std::vector<Exchange> last = rule.exchanges({.periodic = true});
+  return !last.empty() && std::ranges::all_of(last, is_plain) && !rule.leaves_out() &&
+         (rule.period() == 1 || std::ranges::all_of(rule.exchanges({}), &Exchange::exact));
+}
+
+class InRounds final : public Rule {
+ public:
+  InRounds(std::unique_ptr<const Rule> rule, const RoundConfig& round, Variables& variables)
+      : rule_(std::move(rule)),
+        period_(round.period.value_or(rule_->period())),
+        buffers_(round.average_buffers ? VariableSet(variables.declare_buffers()) : VariableSet()),
+        has_server_(suits_server(*rule_)) {
+    const auto has_model = [](const Exchange& one) { return one.variables.has(kModel); };
+    adds_opening_ =
+        has_server_ && std::ranges::any_of(rule_->exchanges({.periodic = true}), has_model) &&
+        std::ranges::none_of(rule_->exchanges({true, period_ == 1}), is_opening_average);
+  }
+
+  std::uint32_t period() const override { return period_; }
+  std::vector<Exchange> exchanges(const StepKind& kind) const override {
+    std::vector<Exchange> all = rule_->exchanges(kind);
+    if (kind.periodic && !all.empty()) all.back().variables = all.back().variables | buffers_;
+    if (kind.first && adds_opening_)
+      all.insert(all.begin(), {.order = Order::kCombineThenCompute, .exact = true});
+    if (kind.first && !all.empty() && is_opening_average(all.front()))
+      all.front().variables = all.front().variables | buffers_;
+    return all;
+  }
+  void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override {
+    const std::size_t added = step.kind.first && adds_opening_ ? 1 : 0;
+    if (exchange >= added) rule_->mixed(step, exchange - added, outbox);
+  }
+  VariableSet common_variables() const override { return rule_->common_variables() | buffers_; }
+  bool averages_for_next_clients() const override {
+    return has_server_ || rule_->averages_for_next_clients();
+  }
+
+  VariableSet variables() const override { return rule_->variables(); }
+  std::function<bool(const RuleStep&)> leaves_out() const override { return rule_->leaves_out(); }
+  Mixing mixing() const override { return rule_->mixing(); }
+  bool decays_parameters() const override { return rule_->decays_parameters(); }
+  bool needs_new_statistics() const override { return rule_->needs_new_statistics(); }
+  std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override {
+    return rule_->refused_topology(topology);
+  }
+  std::optional<Refusal> refused_optimizer(const Optimizer& optimizer) const override {
+    return rule_->refused_optimizer(optimizer);
+  }
+  void on_round_start(const RuleStep& step, Outbox& outbox) const override {
+    rule_->on_round_start(step, outbox);
+  }
+  void prepare(const RuleStep& step, Outbox& outbox) const override {
+    rule_->prepare(step, outbox);
+  }
+  void adapt(const RuleStep& step, Outbox& outbox) const override { rule_->adapt(step, outbox); }
+  void on_round_end(const RuleStep& step, Outbox& outbox) const override {
+    rule_->on_round_end(step, outbox);
+  }
+  void mix_with_all(const RuleStep& step, std::span<const Received> messages,
+                    Outbox& outbox) const override {
+    rule_->mix_with_all(step, messages, outbox);
+  }
+
+ private:
+  std::unique_ptr<const Rule> rule_;
+  std::uint32_t period_;
+  VariableSet buffers_;
+  bool has_server_, adds_opening_ = false;
+};
+
+// A client that has run out of mini-batches can only wait for the end of the round.
+std::optional<RoundRefusal> refused_epochs(const Rule& rule) {
+  const auto is_last = [](const Exchange& one) {
+    return one.order == Order::kAdaptThenCombine && is_whole_and_prompt(one);
+  };
+  if (rule.exchanges({}).empty() &&
+      std::ranges::all_of(rule.exchanges({.periodic = true}), is_last))
+    return {};
+  return RoundRefusal{
+      {"communicates while clients train, but a client with few samples ends its round early",
+       "an algorithm that exchanges whole variables only after the last step of a round; a "
+       "custom rule returns no exchanges unless `periodic`"},
+      "local_epochs"};
+}
+
+std::optional<RoundRefusal> refused_buffers(const Rule& rule) {
+  const std::vector<Exchange> last = rule.exchanges({.periodic = true});
+  const auto refusal = [](const char* what) {
+    return RoundRefusal{
+        {what, "an algorithm whose rounds end with an exact average, or with gossip by weights"},
+        "average_buffers"};
+  };
+  if (last.empty()) return refusal("has no exchange at the end of a round");
+  if (!is_whole_and_prompt(last.back())) return refusal("averages fragments, or with a delay");
+  if (last.back().exact || std::holds_alternative<ByWeights>(rule.mixing())) return {};
+  return refusal("combines its messages in a way that isn't defined for buffers");
+}
+
+}  // namespace
+
+std::optional<RoundRefusal> refused_round(const Rule& rule, const RoundConfig& round) {
+  if (round == RoundConfig{}) return {};
+  if (is_asynchronous(rule.mixing()))
+    return RoundRefusal{{"is asynchronous, so it has no rounds", "a synchronous algorithm"},
+                        "kind"};
+  const auto is_delayed = [](const Exchange& one) { return one.delay > 0; };
+  if (round.optimizer_state == OptimizerState::kClient &&
+      std::ranges::any_of(rule.exchanges({.periodic = true}), is_delayed))
+    return RoundRefusal{{"delays its averages, but an optimizer moves only between whole rounds",
+                         "\"fresh\" or \"node\", or averages without a delay"},
+                        "optimizer_state"};
+  if (round.local_epochs)
+    if (auto refusal = refused_epochs(rule)) return refusal;
+  return round.average_buffers ? refused_buffers(rule) : std::nullopt;
+}
+
+std::unique_ptr<const Rule> in_rounds(std::unique_ptr<const Rule> rule, const RoundConfig& round,
+                                      Variables& variables) {
+  if (round == RoundConfig{}) return rule;
+  return std::make_unique<InRounds>(std::move(rule), round, variables);
+}
+
+}  // namespace consim::sim

@@ -1,0 +1,60 @@
+// The protocol of a round, which any synchronous rule with a period can run under: how long clients
+// train, how they are weighted, and what becomes of their optimizers and buffers.
+//
+// With `local_epochs` = E, client j makes E passes over its n_j samples, which are E ⌈n_j / B⌉
+// steps for a batch size of B (sim/learning/learner/rounds.h). The rule sees the client's last step
+// as the periodic one. With `weights = "samples"`, exact averages and gossip become
+//
+//   v_i <- Σ_j n_j v_j / Σ_j n_j        v_i <- Σ_j w_ij n_j v_j / Σ_j w_ij n_j
+//
+// With `average_buffers`, the model's buffers travel with the round's last exchange.
+//
+// If any of this is set for a rule that has only exact averages, its rounds are those of a server,
+// as in FedAvg: an average also delivers the model to the next clients, and if it is one of x, a
+// further one precedes the first round. A rule that only averages x then equals FedAvg bitwise, in
+// its time and traffic too.
+//
+//   const RoundConfig round{.period = 20, .average_buffers = true};
+//   if (!refused_round(*rule, round)) rule = in_rounds(std::move(rule), round, variables);
+//
+// Source: mcmahan2017communication.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "sim/algorithms/rule.h"
+#include "sim/learning/client_states.h"
+
+namespace consim::sim {
+
+enum class ClientWeights : std::uint8_t { kUniform, kSamples };
+
+/// round_keys.h describes the members.
+struct RoundConfig {
+  /// Replaces the rule's period. With `local_epochs`, the run derives it from the data.
+  std::optional<std::uint32_t> period = {};
+  std::optional<int> local_epochs = {};
+  bool drop_last = false;
+  ClientWeights weights = ClientWeights::kUniform;
+  OptimizerState optimizer_state = OptimizerState::kNode;
+  bool average_buffers = false;
+  bool operator==(const RoundConfig&) const = default;
+};
+
+/// A key of the round that a rule can't honor.
+struct RoundRefusal : Refusal {
+  std::string key;
+};
+
+/// Returns why the rule can't run in such rounds, or nothing if it can.
+std::optional<RoundRefusal> refused_round(const Rule& rule, const RoundConfig& round);
+
+/// Returns the rule with the period and the exchanges of these rounds. The run applies the other
+/// members (run/assembly/client_rounds.h).
+std::unique_ptr<const Rule> in_rounds(std::unique_ptr<const Rule> rule, const RoundConfig& round,
+                                      Variables& variables);
+
+}  // namespace consim::sim
