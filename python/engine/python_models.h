@@ -62,14 +62,24 @@ class PythonModels final : public sim::NodeModels {
   }
   std::vector<base::NamedArray> late_tensors(const std::string& mean, int nodes) override {
     const nb::gil_scoped_acquire lock;
+    return arrays_in(call(nodes_->attr("late_tensors"), bytes_of(mean), nodes));
+  }
+  std::vector<base::NamedArray> client_tensors(const std::vector<std::string>& all) override {
+    const nb::gil_scoped_acquire lock;
+    nb::list attributes;
+    for (const std::string& one : all) attributes.append(bytes_of(one));
+    return arrays_in(call(nodes_->attr("client_tensors"), attributes));
+  }
+
+ private:
+  static std::vector<base::NamedArray> arrays_in(const nb::object& list) {
     std::vector<base::NamedArray> tensors;
-    for (nb::handle one : call(nodes_->attr("late_tensors"), bytes_of(mean), nodes))
+    for (nb::handle one : list)
       tensors.push_back({nb::cast<std::string>(one[0]), nb::cast<std::vector<std::int64_t>>(one[1]),
                          numbers<double>(one[2])});
     return tensors;
   }
 
- private:
   HeldObject nodes_;
 };
 

@@ -9,6 +9,7 @@
 #include <utility>
 #include <variant>
 
+#include "run/assembly/client_results.h"
 #include "run/resume/extension.h"
 #include "sim/cluster/nccl.h"
 
@@ -184,9 +185,9 @@ class UnusedKeys {
     if (run.local_samples == 0)
       add("run.", {{"evaluate_before_mixing", run.evaluate_before_mixing}},
           "run.local_samples is 0");
-    if (parts_.plan.evaluated_clients == 0)
+    if (!has_client_table(scenario_, parts_))
       add("run.", {{"evaluate_clients", run.evaluates_all_clients}},
-          parts_.clients_take_turns ? "no local models are evaluated" : "all clients are nodes");
+          "no local models are evaluated");
     if (run.train_samples_evaluated == 0)
       add("run.", {{"stop_when.train_loss", run.stop_when.train_loss.has_value()}},
           "run.train_samples_evaluated is 0");

@@ -46,6 +46,11 @@ class NodeModels {
   /// Returns the changed tensors that belong in a stored model, although the rows lack them. The
   /// values of each are those of the averaged model, followed by those of the first `nodes` nodes.
   virtual std::vector<base::NamedArray> late_tensors(const std::string& mean, int nodes) = 0;
+  /// Returns such tensors for models with these attributes: each that any of them has changed, with
+  /// the values of one model after the other.
+  virtual std::vector<base::NamedArray> client_tensors(const std::vector<std::string>&) {
+    return {};
+  }
 };
 
 }  // namespace consim::sim
