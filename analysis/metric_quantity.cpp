@@ -43,6 +43,9 @@ class MetricSpellings {
         add(metric.which, metric);
         add(fmt::format("logged[{}]", metric.which), metric);
       }
+    for (const results::ResultFile* file : files)
+      for (const std::string& name : file->value_names)
+        add(name, {.group = "steps", .column = kStepValue, .which = name, .name = name});
   }
 
   /// Finds the longest name that starts at `begin` and ends before one of the signs or with the
@@ -85,6 +88,9 @@ base::Problem with_metric_names(base::Problem problem, std::string_view text,
   constexpr std::size_t kListed = 20;
   std::vector<std::string> names;
   for (const Quantity& metric : metric_quantities(files)) names.push_back(metric.name);
+  for (const results::ResultFile* file : files)
+    for (const std::string& name : file->value_names)
+      if (std::ranges::count(names, name) == 0) names.push_back(name);
   if (problem.suggestion.empty() && text.starts_with(kTopologyPrefix))
     problem.suggestion = base::nearest(text, fact_names(files));
   if (names.empty()) return problem;

@@ -88,6 +88,7 @@ std::optional<Found> find_column(std::string_view group, std::string_view name, 
   std::optional<Found> found;
   if (name == kTimeWithAverage && (group.empty() || group == "evaluations"))
     found = {"evaluations"};
+  if (name == kStepValue && (group.empty() || group == "steps")) found = {"steps", true};
   for_each_table(ResultFile{}, [&](const auto& table, const auto&) {
     if (group.empty() ? table.group == "clients" : table.group != group) return;
     for (const auto& column : table.columns) {
@@ -300,7 +301,8 @@ std::optional<Goal> parse_goal(std::string_view text) {
   const std::string_view rest = number.substr(static_cast<std::size_t>(end - number.data()));
   const Text parts = split(name);
   const auto found = find_column(parts.group, parts.column, parts.has_which);
-  const bool is_metric = found && found->group == "metrics" && !parts.which.empty();
+  const bool is_metric =
+      found && (found->group == "metrics" || parts.column == kStepValue) && !parts.which.empty();
   const bool is_scalar = found && !found->wide && !parts.has_which &&
                          (found->group == "steps" || found->group == "evaluations");
   if (error != std::errc() || (!rest.empty() && rest != "%") || parts.has_how ||
@@ -406,7 +408,8 @@ std::vector<Quantity> parse_quantities(const std::vector<std::string>& texts) {
 std::vector<std::string> parts_of_rows(const ResultFile& file, const Quantity& quantity) {
   std::vector<std::string> parts;
   if (quantity.which.empty()) return parts;
-  if (quantity.group == "metrics") return file.metrics;
+  if (quantity.group == "metrics" || quantity.group == "clients") return file.metrics;
+  if (quantity.column == kStepValue) return file.value_names;
   if (quantity.group == "layers")
     for (const results::LayerRecord& layer : file.layers) parts.push_back(layer.name);
   else if (!file.node_evaluations.empty())
@@ -418,6 +421,7 @@ std::vector<std::string> parts_of_rows(const ResultFile& file, const Quantity& q
 bool has_part(const ResultFile& file, const Quantity& quantity) {
   if (quantity.which.empty()) return true;
   const std::vector<std::string> parts = parts_of_rows(file, quantity);
+  if (quantity.column == kStepValue) return std::ranges::count(parts, quantity.which) > 0;
   return place_in(file, quantity) ||
          (!parts.empty() && quantity.group != "metrics" &&
           std::ranges::find(kAcross, quantity.which) != std::end(kAcross));
@@ -434,6 +438,13 @@ std::size_t rows_of(const ResultFile& file, const Quantity& quantity) {
 Course course_of(const ResultFile& file, const Quantity& quantity) {
   if (quantity.column == kTimeWithAverage) return times_with_average(file);
   Course course;
+  if (quantity.column == kStepValue) {
+    for (const results::StepRow& row : file.steps) {
+      course.steps.push_back(row.step);
+      course.values.push_back(row.value(quantity.which));
+    }
+    return course;
+  }
   const std::optional<std::size_t> place = place_in(file, quantity);
   for_each_table(file, [&](const auto& table, const auto& rows) {
     if (table.group != quantity.group) return;

@@ -17,6 +17,9 @@
 // characters that has, or as in Result.evaluations: f1, test_f1, val/loss:min, step@acc@1>=0.9. The
 // longest name that fits is used. A built-in name keeps its meaning if a result has a value for it.
 //
+// A value that the steps of a custom model report is step_value[NAME], which counts as a column of
+// steps. Given the results, its own name works too, unless a custom metric has it.
+//
 // A BUDGET of simulated time or bytes, such as "60 s" or "2 GB", keeps only the rows up to that
 // point: test_accuracy@60s is the accuracy at the last evaluation in the first 60 seconds. BUDGET
 // can also be a target: simulated_time@test_accuracy>=80% is the time to that accuracy, and has no
@@ -54,6 +57,8 @@
 namespace consim::analysis {
 
 inline constexpr const char* kTimeWithAverage = "simulated_time_with_average";
+
+inline constexpr const char* kStepValue = "step_value";
 
 inline constexpr const char* kSpectralGap = "spectral_gap";
 inline constexpr const char* kMixingTime = "mixing_time";

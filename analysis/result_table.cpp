@@ -42,7 +42,8 @@ Rows rows_of(const results::ResultFile& file, const std::vector<Quantity>& quant
 double carried_over(const results::ResultFile& file, const Quantity& quantity) {
   const std::string column =
       quantity.column == kTimeWithAverage ? "simulated_time" : quantity.column;
-  if (column != "step" && column != "epoch" && column != "simulated_time" && column != "bytes_sent")
+  if (column != "step" && column != "epoch" && column != "round" && column != "simulated_time" &&
+      column != "bytes_sent")
     return 0;
   const auto last = [&](const char* group) {
     return quantity_of(file, {.group = group, .column = column}).value_or(0);
@@ -293,7 +294,9 @@ std::string names_of(const results::Column<Row>& column, const Row& row,
     std::string part = fmt::format("{}", i);
     if (std::is_same_v<Row, results::LayerRow> && i < file.layers.size())
       part = file.layers[i].name;
-    if (std::is_same_v<Row, results::MetricRow> && i < file.metrics.size()) part = file.metrics[i];
+    if ((std::is_same_v<Row, results::MetricRow> || std::is_same_v<Row, results::ClientRow>) &&
+        i < file.metrics.size())
+      part = file.metrics[i];
     names += (i > 0 ? "," : "") + csv_field(fmt::format("{}[{}]", column.name, part));
   }
   return names;
@@ -313,6 +316,9 @@ void add_table(const std::vector<Row>& rows, const results::ResultFile& file,
     csv.names += (columns.empty() ? "" : ",") + names;
     columns.push_back(column);
   }
+  constexpr bool kHasValues = std::is_same_v<Row, results::StepRow>;
+  if (kHasValues)
+    for (const std::string& name : file.value_names) csv.names += ',' + csv_field(name);
   csv.names += '\n';
   for (const Row& row : rows) {
     for (std::size_t i = 0; i < columns.size(); ++i) {
@@ -320,6 +326,8 @@ void add_table(const std::vector<Row>& rows, const results::ResultFile& file,
       if (!is_absent(columns[i], row))
         std::visit([&](auto member) { add_value(row.*member, csv.rows); }, columns[i].member);
     }
+    if constexpr (kHasValues)
+      for (const std::string& name : file.value_names) add_value(row.value(name), csv.rows += ',');
     csv.rows += '\n';
   }
 }

@@ -23,6 +23,8 @@ const char* column_of(Progress progress) {
       return "simulated_time";
     case Progress::kBytes:
       return "bytes_sent";
+    case Progress::kRound:
+      return "round";
     case Progress::kEpoch:
       break;
   }

@@ -47,7 +47,7 @@ struct ChartRun {
   ResultFiles earlier = {};  ///< results that `file` continues, which begin a curve over Progress
 };
 
-enum class Progress : std::uint8_t { kEpoch, kStep, kTime, kBytes };
+enum class Progress : std::uint8_t { kEpoch, kStep, kTime, kBytes, kRound };
 struct KeyAxis {
   std::string key;
   std::string label = {};  ///< default: the key

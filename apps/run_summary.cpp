@@ -215,7 +215,8 @@ Json scores(const results::EvaluationRow& row) {
   Json object;
   for (const auto& column : results::table_of<results::EvaluationRow>().columns)
     if (const auto* member = std::get_if<double results::EvaluationRow::*>(&column.member);
-        member != nullptr && column.name != "epoch" && column.name != "simulated_time")
+        member != nullptr && column.name != "epoch" && column.name != "round" &&
+        column.name != "simulated_time")
       object[std::string(column.name)] = number(row.*(*member));
   return object;
 }

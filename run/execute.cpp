@@ -386,7 +386,7 @@ class Run::Session final {
       const std::int64_t end = engine_.steps_behind(node);
       row.steps = trained_steps(parts_, node, end - row.steps, end);
     }
-    if (swarm_)
+    if (has_client_table(run_.scenario_, parts_))
       result.clients = client_rows(parts_, recorder_.steps_done(), swarm_->client_scores());
     result.timing = record::timing_rows(path_.get(), engine_, parts_.machine.cluster);
     return result;
@@ -395,8 +395,13 @@ class Run::Session final {
   void store_trained(StoredModels wanted) {
     if (wanted == StoredModels::kNone) return;
     const sim::Learner& learner = *parts_.machine.learner;
-    outputs_.add_late_tensors(
-        swarm_->late_tensors(wanted == StoredModels::kAll ? learner.nodes() : 0));
+    const bool stores_all = wanted == StoredModels::kAll;
+    std::optional<PersonalModels> personal;
+    if (stores_all && parts_.clients_take_turns)
+      personal.emplace(learner.layout(), swarm_->client_models(), recorder_.steps_done());
+    outputs_.add_late_tensors(swarm_->late_tensors(stores_all ? learner.nodes() : 0),
+                              personal ? personal->record() : results::ClientModelsRecord{});
+    if (personal && !writer().failure()) personal->store(writer());
     store_models(wanted, learner, *swarm_, writer());
   }
 
@@ -404,6 +409,10 @@ class Run::Session final {
     notes_.add(missing_accuracy_note(run_.scenario_, recorder_.last_evaluation()));
     if (status == Status::kComplete) notes_.add(missed_outages_note(run_.scenario_, engine_.now()));
     record::Closing end = closing(status);
+    if (status == Status::kComplete && !end.clients.empty() && swarm_->client_scores().empty())
+      notes_.add(
+          "the table clients has no scores, since the run stopped before it evaluated local "
+          "models; set run.evaluate_local_models = \"always\"");
     if (swarm_ && !has_ended(status)) swarm_->discard_backlog();
     if (swarm_) swarm_->stop_measuring();
     end.totals.trajectory_hash = trajectory_hash();

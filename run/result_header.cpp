@@ -9,6 +9,7 @@
 #include <map>
 #include <vector>
 
+#include "run/assembly/client_results.h"
 #include "run/assembly/client_rounds.h"
 #include "run/assembly/limits.h"
 #include "run/inputs/input_files.h"
@@ -185,7 +186,7 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
     header.cluster.step_ns.push_back(time.count());
   header.cluster.client_batches = parts.machine.client_batches;
   header.rounds = rounds_record(parts);
-  header.clients = parts.plan.evaluated_clients;
+  header.clients = has_client_table(scenario, parts) ? parts.clients : 0;
   if (!scenario.run.timing_only)
     header.cluster.average_ns = average_nanoseconds(parts.machine.cluster);
   if (parts.machine.learner && !scenario.run.timing_only) {
@@ -197,6 +198,9 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
     header.samples = samples_record(samples, parts.machine.learner->nodes());
     header.attributes.majority_share = majority_share(samples);
     header.models = model_record(scenario.output.models, *parts.machine.learner);
+    if (parts.clients_take_turns && header.models.nodes > 0)
+      header.client_models.clients = parts.clients;
+    header.parts.step_values = parts.machine.learner->layout().has_effects;
   }
   header.phases = std::ssize(parts.phases);
   header.parts.estimates = std::ranges::any_of(parts.phases, [](const PhaseParts& phase) {
@@ -259,6 +263,38 @@ results::ModelRecord model_record(StoredModels wanted, const sim::Learner& learn
   record.is_double = layout.scalar == sim::Scalar::kDouble;
   record.inputs = input_attributes(learner.inputs());
   return record;
+}
+
+PersonalModels::PersonalModels(const sim::ParameterLayout& layout, const sim::ClientModels& models,
+                               std::int64_t steps)
+    : models_(models), step_(steps - 1) {
+  const auto add = [&](const auto& blocks, const std::vector<sim::ColumnRange>& columns) {
+    for (const sim::ParameterBlock& block : blocks)
+      if (std::ranges::any_of(columns, [&](const sim::ColumnRange& range) {
+            return range.begin <= block.offset && block.offset < range.end;
+          }))
+        record_.tensors.push_back({block.name, block.shape});
+  };
+  add(layout.blocks, models.columns().parameters);
+  add(layout.buffer_blocks, models.columns().buffers);
+  record_.owners = models.trained(step_);
+  record_.owners.insert(record_.owners.begin(), -1);
+  late_ = models.late_tensors(record_.owners, step_);
+  for (const base::NamedArray& tensor : late_)
+    record_.tensors.push_back({tensor.name, tensor.shape});
+}
+
+void PersonalModels::store(record::ResultWriter& writer) const {
+  const std::size_t rows = record_.tensors.empty() ? 0 : record_.owners.size();
+  for (std::size_t row = 0; row < rows; ++row) {
+    const std::vector<double> values = models_.values(record_.owners[row], step_);
+    std::vector<std::span<const double>> parts = {values};
+    for (const base::NamedArray& tensor : late_) {
+      const std::size_t size = tensor.values.size() / rows;
+      parts.push_back(std::span(tensor.values).subspan(row * size, size));
+    }
+    writer.store_client_model(static_cast<std::int64_t>(row), parts);
+  }
 }
 
 void store_models(StoredModels wanted, const sim::Learner& learner, sim::Swarm& swarm,

@@ -46,4 +46,21 @@ results::ModelRecord model_record(scenarios::StoredModels wanted, const sim::Lea
 void store_models(scenarios::StoredModels wanted, const sim::Learner& learner, sim::Swarm& swarm,
                   record::ResultWriter& writer);
 
+/// The private tensors of sampled clients after the last of `steps` steps, for /client_models.
+class PersonalModels {
+ public:
+  PersonalModels(const sim::ParameterLayout& layout, const sim::ClientModels& models,
+                 std::int64_t steps);
+  /// Returns the tensors and the owners of the rows.
+  const results::ClientModelsRecord& record() const { return record_; }
+  /// Requires a file whose header has these.
+  void store(record::ResultWriter& writer) const;
+
+ private:
+  const sim::ClientModels& models_;
+  std::int64_t step_;
+  results::ClientModelsRecord record_;
+  std::vector<base::NamedArray> late_;
+};
+
 }  // namespace consim::run

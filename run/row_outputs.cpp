@@ -35,9 +35,12 @@ void RowOutputs::copy(const BranchRows& rows, const record::ResumePoint& positio
   writer_->set_totals(position.totals);
 }
 
-void RowOutputs::add_late_tensors(std::vector<base::NamedArray> tensors) {
-  if (tensors.empty() || writer_->failure()) return;
+void RowOutputs::add_late_tensors(std::vector<base::NamedArray> tensors,
+                                  results::ClientModelsRecord clients) {
+  if ((tensors.empty() && clients.tensors.empty()) || writer_->failure()) return;
   header_.late_tensors = std::move(tensors);
+  header_.client_models.tensors = std::move(clients.tensors);
+  header_.client_models.owners = std::move(clients.owners);
   record::ResultWriter old = std::move(*writer_);
   writer_.reset();
   writer_.emplace(std::move(old).rewritten(header_));

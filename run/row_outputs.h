@@ -40,9 +40,9 @@ class RowOutputs final : public record::RowSink {
               results::LockFile lock);
   /// Writes the rows of the run that this one branches from.
   void copy(const BranchRows& rows, const record::ResumePoint& position);
-  /// Replaces the result file atomically by one whose models also have these tensors. If that
-  /// throws InputError, the old file remains, closed as interrupted.
-  void add_late_tensors(std::vector<base::NamedArray> tensors);
+  /// Replaces the result file atomically by one whose models also have these tensors, and those of
+  /// the clients. If that throws InputError, the old file remains, closed as interrupted.
+  void add_late_tensors(std::vector<base::NamedArray> tensors, results::ClientModelsRecord clients);
 
   bool is_open() const { return writer_.has_value(); }
   /// Requires is_open().

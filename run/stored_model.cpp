@@ -115,7 +115,8 @@ StoredScores named_scores(const results::EvaluationRow& row, const results::Metr
   StoredScores scores{row.step};
   for (const auto& column : results::table_of<results::EvaluationRow>().columns)
     if (const auto* member = std::get_if<double results::EvaluationRow::*>(&column.member);
-        member != nullptr && column.name != "epoch" && column.name != "simulated_time")
+        member != nullptr && column.name != "epoch" && column.name != "round" &&
+        column.name != "simulated_time")
       scores.values.emplace_back(column.name, row.**member);
   for (const results::MetricColumn& column : results::metric_columns(metric_names, false))
     if (column.column == "test") scores.values.emplace_back(column.name, column.of(metrics));

@@ -67,6 +67,7 @@ std::optional<analysis::Progress> progress_of(const std::string& text) {
   using enum analysis::Progress;
   if (text == "epoch") return kEpoch;
   if (text == "step") return kStep;
+  if (text == "round") return kRound;
   if (text == "simulated_time") return kTime;
   if (text == "bytes_sent") return kBytes;
   return {};
@@ -84,7 +85,7 @@ Against against_of(const std::string& text, const std::vector<ComparedRun>& runs
   } catch (const base::InputError& error) {
     reject_option(
         "--against", fmt::format("found \"{}\"", text),
-        "expected epoch, step, simulated_time or bytes_sent; a scenario key, such as "
+        "expected epoch, step, round, simulated_time or bytes_sent; a scenario key, such as "
         "topology.nodes; or a per-run metric, such as consensus_distance:max or topology.diameter",
         error.problems().front().suggestion);
   }
@@ -277,9 +278,10 @@ Command plot_command(CLI::App& program) {
                   "the test metric, or else the loss)")
       ->allow_extra_args(false)
       ->take_all();
-  app->add_option("--against", options->against,
-                  "x axis: epoch, step, simulated_time, bytes_sent, a scenario key or a per-run "
-                  "metric (default: epoch, or step for scripts)");
+  app->add_option(
+      "--against", options->against,
+      "x axis: epoch, step, round, simulated_time, bytes_sent, a scenario key or a per-run "
+      "metric (default: epoch, or step for scripts)");
   app->add_option("--by", options->by,
                   "scenario key with one curve per value; repeatable (default: all keys in which "
                   "the runs differ)")

@@ -125,7 +125,7 @@ class PythonBackend final : public sim::Backend {
     }
     std::vector<sim::StepEffects> effects;
     for (nb::handle one : run("gradients.compute", list, store_.clip_norm))
-      effects.push_back(learner_.effects_of(one[0], one[1]));
+      effects.push_back(learner_.effects_of(one[0], one[1], one[2]));
     return effects;
   }
 

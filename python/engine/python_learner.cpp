@@ -206,7 +206,7 @@ class PythonWorker final : public sim::LearnerWorker {
     const nb::gil_scoped_acquire lock;
     const nb::object step = invoke_method(gradient_, rows, learner_.seed(place), array_of(batch),
                                           nb::make_tuple(place.node, place.step), count);
-    effects_ = learner_.effects_of(step[1], step[2]);
+    effects_ = learner_.effects_of(step[1], step[2], step[3]);
     return nb::cast<double>(step[0]);
   }
 
@@ -314,10 +314,13 @@ std::uint64_t PythonLearner::seed(sim::BatchPlace place, base::Purpose use) cons
   return base::RandomStream(config().seed, use, at).bits64() >> 1;
 }
 
-sim::StepEffects PythonLearner::effects_of(nb::handle idle, nb::handle change) const {
+sim::StepEffects PythonLearner::effects_of(nb::handle idle, nb::handle change,
+                                           nb::handle values) const {
   sim::StepEffects effects{.idle = nb::cast<std::vector<std::int32_t>>(idle)};
   if (!change.is_none()) effects.change = numbers<float>(change);
   CONSIM_ASSERT(change.is_none() || std::ssize(effects.change) == layout().dimension);
+  for (const auto& [name, value] : nb::cast<nb::dict>(values))
+    effects.values.push_back({nb::cast<std::string>(name), nb::cast<double>(value)});
   return effects;
 }
 

@@ -76,8 +76,8 @@ class PythonLearner final : public models::ModelLearner {
   std::vector<std::int64_t> batch(sim::BatchPlace place) const;
   /// Returns the seed for the random numbers of the model and the dataset.
   std::uint64_t seed(sim::BatchPlace place, base::Purpose use = base::Purpose::kNetwork) const;
-  /// Converts a list of blocks, and an array or None. Requires the GIL.
-  sim::StepEffects effects_of(nb::handle idle, nb::handle change) const;
+  /// Converts a list of blocks, an array or None, and a dict of numbers. Requires the GIL.
+  sim::StepEffects effects_of(nb::handle idle, nb::handle change, nb::handle values) const;
 
  private:
   struct LocalPart {

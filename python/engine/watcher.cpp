@@ -36,9 +36,11 @@ void Watcher::expect(const run::Assembly& parts, bool is_pilot) {
 nb::dict Watcher::to_dict(const results::EvaluationRow& row,
                           const results::MetricRow& metrics) const {
   nb::dict values = columns_of(row);
+  results::MetricRow whole = metrics;  // a checkpoint of an earlier version has no weighted means
+  whole.local_test_weighted.resize(metrics.test.size(), results::kNone);
   if (!metrics.test.empty())
     values.update(nb::module_::import_("consim._output.metric_names")
-                      .attr("columns")(metric_names_, columns_of(metrics)));
+                      .attr("columns")(metric_names_, columns_of(whole)));
   return values;
 }
 
@@ -56,7 +58,9 @@ void Watcher::append(const results::StepRow& row) {
   step_ = row.step;
   if (!has_callbacks_ || !wants_steps_) return;
   const nb::gil_scoped_acquire lock;
-  stop_reason_ = nb::cast<std::string>(call(callbacks_.attr("on_step"), columns_of(row)));
+  const nb::dict columns = columns_of(row);
+  for (const auto& [name, value] : row.values) columns[name.c_str()] = value;
+  stop_reason_ = nb::cast<std::string>(call(callbacks_.attr("on_step"), columns));
 }
 
 void Watcher::append(const results::EvaluationRow& row) {

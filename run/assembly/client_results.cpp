@@ -11,15 +11,28 @@ int evaluated_clients(const scenarios::Scenario& scenario, const Assembly& parts
   return evaluates ? parts.clients : 0;
 }
 
+bool has_client_table(const scenarios::Scenario& scenario, const Assembly& parts) {
+  if (parts.clients_take_turns) return parts.plan.evaluated_clients > 0;
+  const sim::Learner* learner = scenario.run.timing_only ? nullptr : parts.machine.learner.get();
+  if (learner == nullptr || parts.plan.local_models == sim::LocalModels::kNever) return false;
+  const std::int64_t all = learner->evaluation_parts(sim::Split::kLocalTest);
+  return all > 0 && (scenario.run.evaluates_all_clients || scenario.cluster.clients ||
+                     learner->client_parts(0).count < all);
+}
+
 std::vector<results::ClientRow> client_rows(const Assembly& parts, std::int64_t steps,
-                                            const std::vector<sim::Score>& scores) {
+                                            const std::vector<sim::WeightedScore>& scores) {
   std::vector<results::ClientRow> rows;
-  for (int client = 0; client < parts.plan.evaluated_clients; ++client)
-    rows.push_back({.client = client});
-  if (rows.empty()) return rows;
+  const std::vector<double> unknown(parts.machine.learner->metric_names().size(), results::kNone);
+  for (int client = 0; client < parts.clients; ++client)
+    rows.push_back({.client = client, .local_test = unknown});
   for (std::size_t i = 0; i < std::min(rows.size(), scores.size()); ++i) {
-    rows[i].test_samples = scores[i].samples;
-    rows[i].local_test_accuracy = scores[i].accuracy();
+    const sim::Score& score = scores[i].score;
+    if (score.samples == 0) continue;
+    rows[i].test_samples = score.samples;
+    rows[i].local_test_accuracy = score.accuracy();
+    rows[i].local_test_loss = scores[i].mean_loss();
+    if (score.metrics.size() == unknown.size()) rows[i].local_test = score.metrics;
   }
   parts.rounds->for_each_turn(steps, [&](std::int64_t, base::NodeId client) {
     ++rows[static_cast<std::size_t>(client)].rounds;

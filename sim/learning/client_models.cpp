@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 #include <ranges>
+#include <set>
 #include <utility>
 
 namespace consim::sim {
@@ -88,9 +89,13 @@ void ClientModels::end_step(NodeId node, std::int64_t step, RowId x) {
   if (!moves()) return;
   const NodeId client = config_.client(node, step);
   const bool leaves = config_.plan.last(step) || client != config_.client(node, step + 1);
-  if (!leaves && !config_.plan.evaluates_clients(step)) return;
+  if (!leaves && !config_.plan.evaluated(step)) return;
   Store& store = work_.store;
-  const SharedCopy copy = copies_[client].emplace_back(std::make_shared<Copy>());
+  const SharedCopy copy = std::make_shared<Copy>();
+  if (leaves || config_.plan.evaluates_clients(step))
+    copies_[client].push_back(copy);
+  else
+    unfinished_[{step, client}] = copy;
   copy->step = step;
   const auto write = [this, &store, node, copy, x] {
     if (mask_ != nullptr) copy->parameters = gather(store.row(x), columns().parameters);
@@ -103,6 +108,7 @@ void ClientModels::end_step(NodeId node, std::int64_t step, RowId x) {
 }
 
 void ClientModels::forget_before(std::int64_t step) {
+  unfinished_.erase(unfinished_.begin(), unfinished_.lower_bound({step, 0}));
   for (NodeId node = 0; node < std::ssize(hosted_); ++node) {
     const auto found = copies_.find(config_.client(node, step));
     if (found == copies_.end()) continue;
@@ -111,11 +117,11 @@ void ClientModels::forget_before(std::int64_t step) {
   }
 }
 
-std::vector<Score> ClientModels::scores(TensorWork::Lock& lock,
-                                        const std::vector<double>& parameters,
-                                        const std::vector<double>& buffers,
-                                        const ModelChoice& averaged) {
-  std::vector<Score> all(static_cast<std::size_t>(config_.plan.evaluated_clients));
+std::vector<WeightedScore> ClientModels::scores(TensorWork::Lock& lock,
+                                                const std::vector<double>& parameters,
+                                                const std::vector<double>& buffers,
+                                                const ModelChoice& averaged) {
+  std::vector<WeightedScore> all(static_cast<std::size_t>(config_.plan.evaluated_clients));
   const auto score = [&](NodeId client, const Copy& copy, Workspace& workspace) {
     if (workspace.is_stopped()) return;
     Store& store = work_.store;
@@ -133,7 +139,7 @@ std::vector<Score> ClientModels::scores(TensorWork::Lock& lock,
     const auto [first, count] = work_.learner.client_parts(client);
     for (std::int64_t part = first; part < first + count && !workspace.is_stopped(); ++part)
       all[static_cast<std::size_t>(client)] +=
-          workspace.worker->evaluate(Split::kLocalTest, part, x, state);
+          workspace.worker->evaluate_weighted(Split::kLocalTest, part, x, state);
   };
   std::vector<TaskRef> tasks;
   for (NodeId client = 0; client < config_.plan.evaluated_clients; ++client) {
@@ -143,6 +149,40 @@ std::vector<Score> ClientModels::scores(TensorWork::Lock& lock,
   }
   for (const TaskRef& task : tasks) work_.wait_for(lock, {&task, 1});
   return all;
+}
+
+ClientModels::SharedCopy ClientModels::latest(NodeId client, std::int64_t step) const {
+  const auto found = unfinished_.find({step, client});
+  return found != unfinished_.end() ? found->second : after(client, step);
+}
+
+std::vector<NodeId> ClientModels::trained(std::int64_t step) const {
+  std::set<NodeId> clients;
+  for (const auto& [client, copies] : copies_)
+    if (copies.front()->step <= step) clients.insert(client);
+  for (const auto& [place, copy] : unfinished_)
+    if (place.first == step) clients.insert(place.second);
+  return {clients.begin(), clients.end()};
+}
+
+std::vector<double> ClientModels::values(NodeId client, std::int64_t step) const {
+  const SharedCopy copy = latest(client, step);
+  std::vector<double> all;
+  with_type(work_.store.scalar, [&]<class T>(T) {
+    for (const auto* bytes : {&copy->parameters, &copy->buffers}) {
+      const auto* first = reinterpret_cast<const T*>(bytes->data());
+      all.insert(all.end(), first, first + bytes->size() / sizeof(T));
+    }
+  });
+  return all;
+}
+
+std::vector<base::NamedArray> ClientModels::late_tensors(const std::vector<NodeId>& clients,
+                                                         std::int64_t step) const {
+  if (!moves_attributes()) return {};
+  std::vector<std::string> attributes;
+  for (const NodeId client : clients) attributes.push_back(latest(client, step)->attributes);
+  return work_.store.models->client_tensors(attributes);
 }
 
 // Equal attributes may be saved as different bytes.
@@ -161,6 +201,12 @@ void ClientModels::persist(base::Saver& saver) {
   for (const auto& [client, copies] : copies_)
     for (const SharedCopy& copy : copies)
       saver(copy->step, copy->parameters, copy->buffers, copy->attributes);
+  std::uint64_t count = unfinished_.size();
+  saver(count);
+  for (const auto& [place, copy] : unfinished_) {
+    NodeId client = place.second;
+    saver(client, copy->step, copy->parameters, copy->buffers, copy->attributes);
+  }
 }
 
 // What has become private since then starts from its initial value.
@@ -183,13 +229,23 @@ void ClientModels::persist(base::Loader& loader) {
   loader.in_place(hosted_);
   loader(owners);
   copies_.clear();
-  for (const NodeId client : owners) {
-    Copy& copy = *copies_[client].emplace_back(std::make_shared<Copy>());
-    loader(copy.step, copy.parameters, copy.buffers, copy.attributes);
-    if (loader.version() < 15) copy.buffers = in_present_columns(copy.buffers);
-    base::require_loaded(copy.parameters.size() == initial_->parameters.size() &&
-                             copy.buffers.size() == initial_->buffers.size(),
+  unfinished_.clear();
+  const auto load = [&] {
+    SharedCopy copy = std::make_shared<Copy>();
+    loader(copy->step, copy->parameters, copy->buffers, copy->attributes);
+    if (loader.version() < 15) copy->buffers = in_present_columns(copy->buffers);
+    base::require_loaded(copy->parameters.size() == initial_->parameters.size() &&
+                             copy->buffers.size() == initial_->buffers.size(),
                          "a client's private state has the wrong size");
+    return copy;
+  };
+  for (const NodeId client : owners) copies_[client].push_back(load());
+  std::uint64_t count = 0;
+  loader.since(15, count);
+  for (NodeId client = 0; count > 0; --count) {
+    loader(client);
+    const SharedCopy copy = load();
+    unfinished_[{copy->step, client}] = copy;
   }
 }
 

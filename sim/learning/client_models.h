@@ -20,10 +20,12 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/archive.h"
 #include "base/hash.h"
+#include "base/npy_reader.h"
 #include "sim/learning/operations/private_state.h"
 #include "sim/learning/schedules/plan.h"
 #include "sim/learning/tasks/tensor_work.h"
@@ -54,7 +56,7 @@ class ClientModels {
   /// Gives the node the state of its client. With private parameters, the fresh row `out` replaces
   /// `x`, and otherwise it must be kNoRow.
   void hand_over(NodeId node, std::int64_t step, RowId& x, RowId out);
-  /// Copies the state of the node's client if the client leaves, or is to be evaluated.
+  /// Copies the state of the node's client if the client leaves, or in an evaluation step.
   void end_step(NodeId node, std::int64_t step, RowId x);
   /// Releases the copies that those of this step replace.
   void forget_before(std::int64_t step);
@@ -62,10 +64,20 @@ class ClientModels {
   /// Scores the model of each of Plan::evaluated_clients on its parts of Split::kLocalTest. That is
   /// the averaged model with the client's private state after `averaged.steps` steps. Blocks. After
   /// a stop request, the scores are arbitrary.
-  std::vector<Score> scores(TensorWork::Lock& lock, const std::vector<double>& parameters,
-                            const std::vector<double>& buffers, const ModelChoice& averaged);
+  std::vector<WeightedScore> scores(TensorWork::Lock& lock, const std::vector<double>& parameters,
+                                    const std::vector<double>& buffers,
+                                    const ModelChoice& averaged);
 
-  // The following functions require that all tasks have finished.
+  // The following functions require that all tasks have finished. `step` must be the last measured
+  // step, and an evaluation step.
+  /// Returns the clients that have trained up to the step, in ascending order.
+  std::vector<NodeId> trained(std::int64_t step) const;
+  /// Returns a client's private parameters, followed by its private buffers, after the step.
+  /// Client −1 has the initial values.
+  std::vector<double> values(NodeId client, std::int64_t step) const;
+  /// Returns NodeModels::client_tensors for these clients after the step, if attributes move.
+  std::vector<base::NamedArray> late_tensors(const std::vector<NodeId>& clients,
+                                             std::int64_t step) const;
   void add_to(base::Hash64& hash) const;
   void persist(base::Saver& saver);
   void persist(base::Loader& loader);
@@ -83,6 +95,8 @@ class ClientModels {
   bool moves_attributes() const { return columns().has_attributes && work_.store.models; }
   /// Returns the client's state at the end of a step.
   SharedCopy after(NodeId client, std::int64_t step) const;
+  /// Like `after`, but also within a round, for the last measured evaluation step.
+  SharedCopy latest(NodeId client, std::int64_t step) const;
 
   /// Converts the private buffers of a checkpoint before format 15.
   std::vector<std::byte> in_present_columns(std::span<const std::byte> former) const;
@@ -93,6 +107,8 @@ class ClientModels {
   std::vector<NodeId> hosted_;  ///< by node; empty if no state moves
   SharedCopy initial_ = std::make_shared<Copy>();
   std::map<NodeId, std::vector<SharedCopy>> copies_;  ///< by client, in the order of steps
+  /// Copies, by step and client, of those who are within a round when the run may stop early.
+  std::map<std::pair<std::int64_t, NodeId>, SharedCopy> unfinished_;
 };
 
 }  // namespace consim::sim

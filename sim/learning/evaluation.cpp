@@ -114,41 +114,67 @@ Part total(const std::vector<Part>& scores, Part sum = {}) {
 }
 
 // Removes the empty scores of nodes that do not take part.
-std::vector<Score> of_members(std::vector<Score> scores) {
-  std::erase_if(scores, [](const Score& score) { return score.samples == 0; });
+std::vector<WeightedScore> of_members(std::vector<WeightedScore> scores) {
+  std::erase_if(scores, [](const WeightedScore& one) { return one.score.samples == 0; });
   return scores;
 }
 
 // Returns the mean accuracy over one score per node, or NaN if there are none.
-double mean_accuracy(const std::vector<Score>& scores) {
+double mean_accuracy(const std::vector<WeightedScore>& scores) {
   double mean = scores.empty() ? kNotMeasured : 0;
-  for (const Score& score : scores) mean += score.accuracy() / static_cast<double>(scores.size());
+  for (const WeightedScore& one : scores)
+    mean += one.score.accuracy() / static_cast<double>(scores.size());
   return mean;
 }
 
+// A summary of one value per local model. All of it is NaN if one value is, or if there are none.
+struct OverModels {
+  double mean = kNotMeasured, min = kNotMeasured, max = kNotMeasured;
+  double weighted = kNotMeasured;  // by test samples
+};
+
+template <class ValueOf>
+OverModels over_models(const std::vector<WeightedScore>& scores, const ValueOf& value_of) {
+  std::vector<double> values;
+  double weighted = 0, samples = 0;
+  for (const WeightedScore& one : scores) {
+    values.push_back(value_of(one));
+    weighted += static_cast<double>(one.score.samples) * values.back();
+    samples += static_cast<double>(one.score.samples);
+  }
+  const double sum = std::accumulate(values.begin(), values.end(), 0.0);
+  if (values.empty() || std::isnan(sum)) return {};
+  return {sum / static_cast<double>(values.size()), std::ranges::min(values),
+          std::ranges::max(values), weighted / samples};
+}
+
 void add_local_models(const AveragedModel& model, Evaluation& row) {
-  const std::vector<Score> scores = of_members(model.local_test);
+  const std::vector<WeightedScore> scores = of_members(model.local_test);
   row.local_test_accuracy_mean = mean_accuracy(scores);
   row.local_test_accuracy_before_mixing = mean_accuracy(of_members(model.local_test_before_mixing));
   if (scores.empty()) return;
-  const auto [least, greatest] = std::ranges::minmax(scores, {}, &Score::accuracy);
-  row.local_test_accuracy_min = least.accuracy();
-  row.local_test_accuracy_max = greatest.accuracy();
+  const auto accuracy = [](const WeightedScore& one) { return one.score.accuracy(); };
+  const auto [least, greatest] = std::ranges::minmax(scores, {}, accuracy);
+  row.local_test_accuracy_min = accuracy(least);
+  row.local_test_accuracy_max = accuracy(greatest);
+  row.local_test_accuracy_weighted = over_models(scores, accuracy).weighted;
+  const OverModels loss = over_models(scores, std::mem_fn(&WeightedScore::mean_loss));
+  row.local_test_loss_mean = loss.mean;
+  row.local_test_loss_min = loss.min;
+  row.local_test_loss_max = loss.max;
+  row.local_test_loss_weighted = loss.weighted;
 }
 
-// A local metric is NaN if it is NaN on any node.
-results::MetricRow metrics_of(const Score& test, const std::vector<Score>& local_test) {
-  const std::vector<Score> scores = of_members(local_test);
+results::MetricRow metrics_of(const Score& test, const std::vector<WeightedScore>& local_test) {
+  const std::vector<WeightedScore> scores = of_members(local_test);
   results::MetricRow row{.test = test.metrics};
   for (std::size_t k = 0; k < test.metrics.size(); ++k) {
-    std::vector<double> values;
-    for (const Score& score : scores) values.push_back(score.metrics.at(k));
-    const double mean = values.empty() ? kNotMeasured
-                                       : std::accumulate(values.begin(), values.end(), 0.0) /
-                                             static_cast<double>(values.size());
-    row.local_test_mean.push_back(mean);
-    row.local_test_min.push_back(std::isnan(mean) ? mean : std::ranges::min(values));
-    row.local_test_max.push_back(std::isnan(mean) ? mean : std::ranges::max(values));
+    const OverModels metric =
+        over_models(scores, [k](const WeightedScore& one) { return one.score.metrics.at(k); });
+    row.local_test_mean.push_back(metric.mean);
+    row.local_test_min.push_back(metric.min);
+    row.local_test_max.push_back(metric.max);
+    row.local_test_weighted.push_back(metric.weighted);
   }
   return row;
 }
@@ -310,17 +336,17 @@ void EvaluateNode::run(Store& store, Workspace& workspace) const {
   if (!attributes) attributes = std::make_shared<std::string>(store.attributes(model.node));
   workspace.worker->choose_model(
       {.node = model.node, .steps = std::int64_t{model.step} + 1, .attributes = *attributes});
-  std::vector<Score> scores;
+  std::vector<WeightedScore> scores;
   for (std::int64_t p = first_part; p < first_part + parts && !workspace.is_stopped(); ++p)
     scores.push_back(
-        workspace.worker->evaluate(Split::kLocalTest, p, store.row(model.row), buffers));
+        workspace.worker->evaluate_weighted(Split::kLocalTest, p, store.row(model.row), buffers));
   if (!workspace.is_stopped()) *score = total(scores);
 }
 
 // The node's next gradient has not run yet, so the buffers are still unchanged.
 void EvaluateNode::finish(RowPool& pool) const {
   --moments->pending;
-  if (score->samples > 0) return pool.release(model.row);
+  if (score->score.samples > 0) return pool.release(model.row);
   const auto* begin = static_cast<const std::byte*>(buffers.data());
   unscored->push_back(
       {model,

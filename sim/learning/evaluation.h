@@ -48,8 +48,9 @@ Sharpness sharpness(const HessianProduct& multiply, std::int64_t dimension);
 
 struct AveragedModel {
   const std::vector<double>& parameters;
-  const std::vector<Score>& local_test;  ///< scores of the local models; empty if not evaluated
-  const std::vector<Score>& local_test_before_mixing;  ///< their scores before mixing
+  const std::vector<WeightedScore>&
+      local_test;  ///< scores of the local models; empty if not evaluated
+  const std::vector<WeightedScore>& local_test_before_mixing;  ///< their scores before mixing
   bool measure_sharpness = false;
   results::MetricRow* metrics = nullptr;  ///< receives the custom metrics, except for the step
   ModelChoice choice = {};

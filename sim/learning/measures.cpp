@@ -111,6 +111,7 @@ StepMoments& Measures::at(std::uint32_t step) {
   const Plan& plan = config_.plan;
   const auto n = static_cast<std::size_t>(work_.store.nodes);
   result.loss.resize(n);
+  if (work_.learner.layout().has_effects) result.values.resize(n);
   result.members = config_.members.count(step);
   result.recorded = plan.recorded(step);
   result.probed = probing_node(step) >= 0;
@@ -200,7 +201,8 @@ void Measures::end_step(NodeId node, std::uint32_t step, RowId x) {
   if (!to.kept.empty()) keep_row(to, node, x);
 }
 
-EvaluateNode Measures::evaluation_of(const NodeModel& model, StepMoments& moments, Score& score) {
+EvaluateNode Measures::evaluation_of(const NodeModel& model, StepMoments& moments,
+                                     WeightedScore& score) {
   ++moments.pending;
   const PartRange parts = work_.learner.local_parts({model.node, model.step});
   return {.model = model,
@@ -218,7 +220,7 @@ void Measures::evaluate_node(StepMoments& step, const NodeModel& model) {
   if (work_.learner.evaluation_parts(Split::kLocalTest) == 0) return;
   Store& store = work_.store;
   Store::BufferTasks& buffers = store.buffer_tasks(model.node);
-  std::vector<Score>& scores =
+  std::vector<WeightedScore>& scores =
       model.before_mixing ? step.local_test_before_mixing : step.local_test;
   store.pool.use(model.row);
   buffers.evaluation =
@@ -231,6 +233,7 @@ void Measures::exclude_unmeasured(std::uint32_t step, StepMoments& moments) cons
   if (config_.members.are_all()) return;
   for (std::size_t i = 0; i < moments.loss.size(); ++i) {
     if (config_.members.has(static_cast<NodeId>(i), step)) continue;
+    if (!moments.values.empty()) moments.values[i].clear();
     for (std::vector<double>* values :
          {&moments.loss, &moments.gradient_square, &moments.displacement}) {
       const std::size_t each = values->size() / moments.loss.size();
@@ -256,7 +259,7 @@ void Measures::score_rest(TensorWork::Lock& lock) {
   std::vector<UnscoredModel> left(std::make_move_iterator(rest),
                                   std::make_move_iterator(unscored_.end()));
   unscored_.erase(rest, unscored_.end());
-  const auto score_of = [&](const NodeModel& model) -> Score& {
+  const auto score_of = [&](const NodeModel& model) -> WeightedScore& {
     return (model.before_mixing ? local_test_before_mixing_
                                 : local_test_)[static_cast<std::size_t>(model.node)];
   };
@@ -271,7 +274,7 @@ void Measures::score_rest(TensorWork::Lock& lock) {
   for (const auto& [model, buffers, attributes] : left)
     (model.before_mixing ? spread_.local_test_accuracy_before_mixing
                          : spread_.local_test_accuracy)[static_cast<std::size_t>(model.node)] =
-        score_of(model).accuracy();
+        score_of(model).score.accuracy();
 }
 
 // Whether a step retains rows is decided when its first node starts it, from the steps open then.
@@ -386,6 +389,7 @@ void Measures::require_sizes() const {
     }
     require(moments.deviation, n * numbers, !moments.kept.empty());
     require(moments.kept, n);
+    require(moments.values, n);
     const auto ended = std::ssize(moments.kept) - std::ranges::count(moments.kept, kNoRow);
     base::require_loaded(moments.kept.empty() || ended == moments.after.folded,
                          "wrong number of models retained for metrics");
@@ -396,7 +400,7 @@ void Measures::require_sizes() const {
   for (const auto& [model, bytes, attributes] : unscored_) {
     const auto open = open_steps_.find(model.step);
     const bool is_open = open != open_steps_.end();
-    const std::vector<Score>& scores =
+    const std::vector<WeightedScore>& scores =
         model.before_mixing
             ? (is_open ? open->second.local_test_before_mixing : local_test_before_mixing_)
             : (is_open ? open->second.local_test : local_test_);

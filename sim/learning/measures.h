@@ -108,8 +108,10 @@ class Measures {
   /// buffers, the scores of local models and, in evaluation steps, per-node and per-layer metrics.
   std::vector<double>& mean_buffers() { return mean_buffers_; }
   ModelChoice mean_model() const { return {.steps = steps_done_, .attributes = mean_attributes_}; }
-  const std::vector<Score>& local_test() const { return local_test_; }
-  const std::vector<Score>& local_test_before_mixing() const { return local_test_before_mixing_; }
+  const std::vector<WeightedScore>& local_test() const { return local_test_; }
+  const std::vector<WeightedScore>& local_test_before_mixing() const {
+    return local_test_before_mixing_;
+  }
   const Spread& spread() const { return spread_; }
 
   /// Returns all rows that are retained for a mean or an evaluation.
@@ -147,7 +149,7 @@ class Measures {
   void settle(TensorWork::Lock& lock, StepMoments& step);
   void measure_deviations(StepMoments& step);
   void evaluate_node(StepMoments& step, const NodeModel& model);
-  EvaluateNode evaluation_of(const NodeModel& model, StepMoments& moments, Score& score);
+  EvaluateNode evaluation_of(const NodeModel& model, StepMoments& moments, WeightedScore& score);
   void download_mean() const;
   void upload_mean();
   void require_sizes() const;
@@ -163,7 +165,7 @@ class Measures {
   std::vector<double> mean_buffers_;
   std::string mean_attributes_;
   std::int64_t steps_done_ = 0;
-  std::vector<Score> local_test_, local_test_before_mixing_;
+  std::vector<WeightedScore> local_test_, local_test_before_mixing_;
   Spread spread_;
   std::vector<UnscoredModel> unscored_;  ///< in any order
   bool has_stopped_ = false, keeps_all_rows_ = false;

@@ -293,7 +293,7 @@ std::optional<Evaluation> Swarm::evaluate(std::int64_t earlier_steps) {
   const bool has_clients = mean.steps > 0 && plan_.evaluates_clients(mean.steps - 1);
   mean.steps += earlier_steps;
   if (has_clients) {
-    std::vector<Score> scores =
+    std::vector<WeightedScore> scores =
         nodes_.client_models().scores(lock, measures_.mean(), measures_.mean_buffers(), mean);
     if (work_.is_stopped()) return std::nullopt;
     client_scores_ = std::move(scores);
@@ -304,7 +304,9 @@ std::optional<Evaluation> Swarm::evaluate(std::int64_t earlier_steps) {
                             plan_.sharpness,
                             &metrics_,
                             mean};
-  return sim::evaluate(work_, lock, model, measures_.mean_buffers());
+  std::optional<Evaluation> row = sim::evaluate(work_, lock, model, measures_.mean_buffers());
+  if (row && !has_clients && !model.local_test.empty()) client_scores_ = model.local_test;
+  return row;
 }
 
 std::vector<double> Swarm::values_of(ConstRow row) const {
@@ -343,6 +345,11 @@ std::vector<base::NamedArray> Swarm::late_tensors(int nodes) {
   return work_.store.models->late_tensors(std::string(measures_.mean_model().attributes), nodes);
 }
 
+const ClientModels& Swarm::client_models() {
+  drain();
+  return nodes_.client_models();
+}
+
 base::Hash64 Swarm::hash() {
   drain();
   return nodes_.hash();
@@ -360,7 +367,7 @@ void Swarm::save(base::Saver& saver) {
   Lock lock = work_.lock();
   work_.drain(lock);
   saver(nodes_, backlog_);
-  if (plan_.evaluated_clients > 0) saver(client_scores_);
+  saver(client_scores_);
 }
 
 void Swarm::load(base::Loader& loader) {
@@ -369,7 +376,7 @@ void Swarm::load(base::Loader& loader) {
   work_.drain(lock);
   loader(nodes_);
   loader.since(10, backlog_);
-  if (plan_.evaluated_clients > 0) loader(client_scores_);
+  if (plan_.evaluated_clients > 0 || loader.version() >= 15) loader(client_scores_);
   nodes_.resume();
   std::int64_t first = backlog_.first().value_or(kMaxStep);
   for (NodeId node = 0; node < work_.store.nodes; ++node) {

@@ -155,8 +155,9 @@ class Swarm {
   std::optional<Evaluation> evaluate(std::int64_t earlier_steps = 0);
   /// Returns the custom metrics of the last evaluation; without values if the learner has none.
   const results::MetricRow& metrics() const { return metrics_; }
-  /// Returns each client's score in the last evaluation of all clients (Plan::evaluated_clients).
-  const std::vector<Score>& client_scores() const { return client_scores_; }
+  /// Returns each client's score in the last evaluation of all clients (Plan::evaluated_clients),
+  /// or else each node's in the last evaluation of local models.
+  const std::vector<WeightedScore>& client_scores() const { return client_scores_; }
   /// Returns the per-node and per-layer metrics of the last measured step, if it is an evaluation
   /// step.
   const Spread& spread() const { return measures_.spread(); }
@@ -167,6 +168,8 @@ class Swarm {
   const std::vector<double>& averaged_buffers() { return measures_.mean_buffers(); }
   /// See NodeModels::late_tensors.
   std::vector<base::NamedArray> late_tensors(int nodes);
+  /// Waits for all work, and returns the private state of the sampled clients.
+  const ClientModels& client_models();
   /// Ends measuring, so that carrying out the backlog takes no memory for metrics.
   void stop_measuring() { measures_.stop(); }
   /// Discards the backlog of a run that won't continue in this process.
@@ -224,7 +227,7 @@ class Swarm {
   NodeVariables nodes_;
   Backlog backlog_;
   results::MetricRow metrics_;
-  std::vector<Score> client_scores_;
+  std::vector<WeightedScore> client_scores_;
   std::vector<std::int64_t> steps_;  ///< by node: the logical step of its next call
   std::int64_t current_ = -1;        ///< operations up to this step are carried out at once
   NodeId ended_ = 0;                 ///< the nodes below this one have ended step `current_`

@@ -243,9 +243,10 @@ void create_table(Hdf5Id file, const results::OptionalParts& parts, std::size_t 
   Handle scale;
   for (const Column<Row>& column : table.columns) {
     if (!is_present(column.presence, parts)) continue;
+    const bool has_two = std::holds_alternative<std::vector<double> Row::*>(column.member);
+    if (has_two && across == 0) continue;
     const Handle type = column_type(column.member.index());
     Shape shape{type.id(), {0}, table.chunk_rows};
-    const bool has_two = std::holds_alternative<std::vector<double> Row::*>(column.member);
     if (has_two) shape.extent.push_back(across);
     Handle dataset =
         create_dataset(group.id(), {column.name, column.units, column.description}, shape);
@@ -372,6 +373,12 @@ void write_spread(Hdf5Id file, const ResultHeader& header) {
   }
 }
 
+void create_clients(Hdf5Id file, const ResultHeader& header) {
+  const FixedGroup group(file, "clients");
+  if (!header.metrics.empty()) group.write_index("metric", header.metrics.size());
+  create_table<results::ClientRow>(file, header.parts, header.metrics.size());
+}
+
 void write_scenario(Hdf5Id file, const std::string& scenario) {
   const DatasetText& text = results::fixed_dataset("/", "scenario");
   write_text(file, {text.name, text.units, text.description}, scenario);
@@ -432,6 +439,7 @@ void write_header(const Handle& file, const ResultHeader& header) {
   write_work(file.id(), header.work);
   write_cluster(file.id(), header.cluster);
   create_table<StepRow>(file.id(), header.parts);
+  if (header.parts.step_values) create_table<results::StepValueRow>(file.id(), header.parts);
   create_table<EvaluationRow>(file.id(), header.parts);
   write_spread(file.id(), header);
   write_samples(file.id(), header.samples);
@@ -439,10 +447,11 @@ void write_header(const Handle& file, const ResultHeader& header) {
   create_models(file.id(), header.models);
   for (const base::NamedArray& tensor : header.late_tensors)
     write_late_tensor(file.id(), header.models, tensor);
+  create_client_models(file.id(), header.client_models, header.models.is_double);
   if (header.parts.trace) create_table<EventRow>(file.id(), header.parts);
   create_table<PhaseRow>(file.id(), header.parts);
   create_table<NodeRow>(file.id(), header.parts);
-  if (header.clients > 0) create_table<results::ClientRow>(file.id(), header.parts);
+  if (header.clients > 0) create_clients(file.id(), header);
   if (header.parts.timing) {
     create_table<results::LinkRow>(file.id(), header.parts);
     create_table<results::PathRow>(file.id(), header.parts);

@@ -136,7 +136,11 @@ std::int64_t space_of_header(const ResultHeader& header) {
   results::ModelRecord models = header.models;
   for (const base::NamedArray& late : header.late_tensors)
     models.tensors.push_back({late.name, late.shape});
-  return static_cast<std::int64_t>(lists) + space_of_models(models) + kStructures;
+  const results::ModelRecord clients{header.client_models.tensors,
+                                     std::ssize(header.client_models.owners), models.is_double};
+  const std::int64_t chunks = 32 * clients.nodes * std::ssize(clients.tensors);
+  return static_cast<std::int64_t>(lists) + space_of_models(models) + space_of_models(clients) +
+         chunks + kStructures;
 }
 
 std::int64_t space_to_close(const ResultHeader& header) {
@@ -146,10 +150,13 @@ std::int64_t space_to_close(const ResultHeader& header) {
       stored_bytes<LayerRow>(1, std::ssize(header.layers)) +
       stored_bytes<NodeEvaluationRow>(1, header.evaluated_nodes) +
       (header.metrics.empty() ? 0 : stored_bytes<MetricRow>(1, std::ssize(header.metrics))) +
+      (header.parts.step_values ? stored_bytes<results::StepValueRow>(1) : 0) +
       (header.parts.trace ? stored_bytes<EventRow>(1) : 0);
   const std::int64_t closing =
       stored_bytes<PhaseRow>(header.phases) + stored_bytes<NodeRow>(header.nodes) +
-      (header.clients > 0 ? stored_bytes<results::ClientRow>(header.clients) : 0);
+      (header.clients > 0
+           ? stored_bytes<results::ClientRow>(header.clients, std::ssize(header.metrics))
+           : 0);
   // The rows of a fabric with very many links may need more, and close() then relies on free space.
   const std::int64_t rows = std::min<std::int64_t>(24 * header.nodes, 8192);
   const std::int64_t timing = stored_bytes<results::LinkRow>(rows) +
@@ -204,6 +211,39 @@ void create_tensors(Hdf5Id group, const results::ModelRecord& models, std::int64
   }
 }
 
+// Writes one row of each dataset of the group, or the whole datasets if `row` is −1.
+void write_tensors(const Handle& group, const results::ModelRecord& models, std::int64_t row,
+                   std::vector<std::span<const double>> parts) {
+  std::int64_t numbers = 0;
+  for (const std::span<const double> one : parts) numbers += std::ssize(one);
+  CONSIM_ASSERT(numbers == models.size(), numbers, models.size());
+  auto part = parts.begin();
+  for (const results::TensorRecord& tensor : models.tensors) {
+    const std::string what = fmt::format("write {}", tensor.name);
+    const Handle dataset =
+        own(H5Dopen2(group.id(), tensor.name.c_str(), H5P_DEFAULT), H5Dclose, what);
+    const Handle space = own(H5Dget_space(dataset.id()), H5Sclose, what);
+    std::vector<hsize_t> count(tensor.shape.begin(), tensor.shape.end());
+    if (row >= 0) {
+      count.insert(count.begin(), 1);
+      std::vector<hsize_t> start(count.size());
+      start.front() = static_cast<hsize_t>(row);
+      require(H5Sselect_hyperslab(space.id(), H5S_SELECT_SET, start.data(), nullptr, count.data(),
+                                  nullptr),
+              what);
+    }
+    const auto size = static_cast<hsize_t>(tensor.size());
+    // If the shapes in memory and in the file differ, HDF5 looks up a chunk for every element.
+    const Handle memory = own(
+        H5Screate_simple(static_cast<int>(count.size()), count.data(), nullptr), H5Sclose, what);
+    while (part->size() < size) ++part;
+    require(H5Dwrite(dataset.id(), H5T_NATIVE_DOUBLE, memory.id(), space.id(), H5P_DEFAULT,
+                     part->data()),
+            what);
+    *part = part->subspan(size);
+  }
+}
+
 }  // namespace
 
 void create_models(Hdf5Id file, const results::ModelRecord& models) {
@@ -230,36 +270,27 @@ void write_model(Hdf5Id file, const results::ModelRecord& models, std::int64_t n
 
 void write_model_parts(Hdf5Id file, const results::ModelRecord& models, std::int64_t node,
                        std::vector<std::span<const double>> parts) {
-  std::int64_t numbers = 0;
-  for (const std::span<const double> one : parts) numbers += std::ssize(one);
-  CONSIM_ASSERT(numbers == models.size(), numbers, models.size());
-  const bool averaged = node < 0;
-  const Handle group = open_group(file, averaged ? "model" : "node_models");
-  auto part = parts.begin();
-  for (const results::TensorRecord& tensor : models.tensors) {
-    const std::string what = fmt::format("write {}", tensor.name);
-    const Handle dataset =
-        own(H5Dopen2(group.id(), tensor.name.c_str(), H5P_DEFAULT), H5Dclose, what);
-    const Handle space = own(H5Dget_space(dataset.id()), H5Sclose, what);
-    std::vector<hsize_t> count(tensor.shape.begin(), tensor.shape.end());
-    if (!averaged) {
-      count.insert(count.begin(), 1);
-      std::vector<hsize_t> start(count.size());
-      start.front() = static_cast<hsize_t>(node);
-      require(H5Sselect_hyperslab(space.id(), H5S_SELECT_SET, start.data(), nullptr, count.data(),
-                                  nullptr),
-              what);
-    }
-    const auto size = static_cast<hsize_t>(tensor.size());
-    // If the shapes in memory and in the file differ, HDF5 looks up a chunk for every element.
-    const Handle memory = own(
-        H5Screate_simple(static_cast<int>(count.size()), count.data(), nullptr), H5Sclose, what);
-    while (part->size() < size) ++part;
-    require(H5Dwrite(dataset.id(), H5T_NATIVE_DOUBLE, memory.id(), space.id(), H5P_DEFAULT,
-                     part->data()),
-            what);
-    *part = part->subspan(size);
-  }
+  write_tensors(open_group(file, node < 0 ? "model" : "node_models"), models, node,
+                std::move(parts));
+}
+
+void create_client_models(Hdf5Id file, const results::ClientModelsRecord& record, bool is_double) {
+  if (record.clients == 0) return;
+  const FixedGroup group(file, "client_models");
+  results::create_attribute(
+      group.id(),
+      {"description", std::string("each client's private tensors when the run has ended")});
+  results::create_attribute(group.id(), {"clients", record.clients});
+  if (record.tensors.empty()) return;
+  group.write("(client)", record.owners);
+  create_tensors(group.id(), {.tensors = record.tensors, .is_double = is_double},
+                 std::ssize(record.owners));
+}
+
+void write_client_model(Hdf5Id file, const results::ClientModelsRecord& record, std::int64_t row,
+                        std::vector<std::span<const double>> parts) {
+  write_tensors(open_group(file, "client_models"), {.tensors = record.tensors}, row,
+                std::move(parts));
 }
 
 void write_late_tensor(Hdf5Id file, results::ModelRecord models, const base::NamedArray& tensor) {

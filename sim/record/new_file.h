@@ -75,6 +75,12 @@ void write_model_parts(results::Hdf5Id file, const results::ModelRecord& models,
 /// new file, since a kill could leave a link to a dataset that isn't written yet.
 void write_late_tensor(results::Hdf5Id file, results::ModelRecord models,
                        const base::NamedArray& tensor);
+/// Creates /client_models, if the record has clients.
+void create_client_models(results::Hdf5Id file, const results::ClientModelsRecord& record,
+                          bool is_double);
+/// Writes the concatenated tensors of one of its rows, in parts that hold whole tensors.
+void write_client_model(results::Hdf5Id file, const results::ClientModelsRecord& record,
+                        std::int64_t row, std::vector<std::span<const double>> parts);
 void renew_step_of_models(results::Hdf5Id file, std::int64_t step);
 
 /// Returns the bytes of all stored models.

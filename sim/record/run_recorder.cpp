@@ -126,6 +126,7 @@ void RunRecorder::use(const sim::StepEnd& end, const results::EvaluationRow& sco
 void RunRecorder::write(const sim::StepEnd& end, results::StepRow row) {
   row.step = std::int64_t{end.step} + 1;
   row.epoch = epoch(row.step);
+  if (config_.rounds) row.round = config_.rounds(row.step);
   row.simulated_time = base::seconds(end.time);
   if (swarm_) row.learning_rate = swarm_->learning_rate(end.step);
   row.gossip_rounds = end.rounds;
@@ -151,6 +152,7 @@ void RunRecorder::write(const sim::StepEnd& end, results::StepRow row) {
 void RunRecorder::write(const sim::StepEnd& end, results::EvaluationRow row) {
   row.step = state_.steps_done;
   row.epoch = epoch(row.step);
+  if (config_.rounds) row.round = config_.rounds(row.step);
   row.simulated_time = base::seconds(end.time);
   row.bytes_sent = end.bytes_sent;
   const sim::Spread& spread = swarm_->spread();

@@ -23,6 +23,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -85,6 +86,8 @@ class RunRecorder final : public sim::Observer {
     int nodes = 1;
     sim::StopWhen stop_when = {};
     std::vector<std::string> metrics = {};  ///< the names of the custom metrics
+    /// Returns the column `round` after this many steps. If it is null, the column is NaN.
+    std::function<double(std::int64_t steps)> rounds = {};
   };
 
   /// `swarm` is null in a timing-only run, whose rows have no training metrics.

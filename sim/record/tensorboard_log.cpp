@@ -119,6 +119,13 @@ Message event_of(const Row& row, Message summary = {}) {
       .part(kSummary, summary);
 }
 
+Message event_of_step(const results::StepRow& row) {
+  Message summary;
+  for (const auto& [name, value] : row.values)
+    if (!std::isnan(value)) summary.part(kValue, scalar("steps/" + name, value));
+  return event_of(row, summary);
+}
+
 constexpr std::string_view kNameBegins = "events.out.tfevents.";
 
 // Returns the suffix of one result's log files, since several results may share a log folder.
@@ -175,7 +182,7 @@ TensorBoardLog::TensorBoardLog(const std::filesystem::path& folder, const Begin&
 }
 
 void TensorBoardLog::append(const results::StepRow& row) {
-  write(event_of(row).bytes());
+  write(event_of_step(row).bytes());
   if (Clock::now() - flushed_ >= kBetweenFlushes) flush();
 }
 
@@ -202,7 +209,7 @@ void TensorBoardLog::append(const std::vector<results::StepRow>& steps,
                             const std::vector<results::EvaluationRow>& evaluations,
                             const std::vector<results::MetricRow>& metrics) {
   results::in_run_order({steps, evaluations, {}, {}, metrics}, [this]<class Row>(const Row& row) {
-    if constexpr (std::is_same_v<Row, results::StepRow>) write(event_of(row).bytes());
+    if constexpr (std::is_same_v<Row, results::StepRow>) write(event_of_step(row).bytes());
     if constexpr (std::is_same_v<Row, results::MetricRow>) append_metrics(row);
     if constexpr (std::is_same_v<Row, results::EvaluationRow>) write(row);
   });

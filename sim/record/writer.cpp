@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -54,7 +55,8 @@ void pad_metrics(results::ResultFile& file, std::size_t count) {
   while (count > 0 && file.metric_rows.size() < file.evaluations.size())
     file.metric_rows.push_back({file.evaluations[file.metric_rows.size()].step});
   for (MetricRow& row : file.metric_rows)
-    for (auto* values : {&row.test, &row.local_test_mean, &row.local_test_min, &row.local_test_max})
+    for (auto* values : {&row.test, &row.local_test_mean, &row.local_test_min, &row.local_test_max,
+                         &row.local_test_weighted})
       values->resize(count, results::kNone);
 }
 
@@ -62,6 +64,7 @@ void pad_metrics(results::ResultFile& file, std::size_t count) {
 
 struct ResultWriter::Tables {
   RowTable<StepRow> steps;
+  RowTable<results::StepValueRow> step_values;
   RowTable<EvaluationRow> evaluations;
   RowTable<EventRow> events;
   RowTable<LayerRow> layers;
@@ -73,13 +76,15 @@ struct ResultWriter::Tables {
   RowTable<results::LinkRow> links;
   RowTable<results::PathRow> critical_path;
   RowTable<results::TimelineRow> timeline;
-  std::int64_t evaluated_step = -1;  ///< step of the last row of `evaluations`
+  std::int64_t evaluated_step = -1;   ///< step of the last row of `evaluations`
+  std::set<std::string> value_names;  ///< the names in `step_values`
 
   Tables(results::Hdf5Id file, const ResultHeader& header)
       : steps(file), evaluations(file), phases(file), nodes(file) {
     if (!header.layers.empty()) layers = RowTable<LayerRow>(file);
     if (header.evaluated_nodes > 0) node_evaluations = RowTable<NodeEvaluationRow>(file);
     if (!header.metrics.empty()) metrics = RowTable<MetricRow>(file);
+    if (header.parts.step_values) step_values = RowTable<results::StepValueRow>(file);
     if (header.parts.trace) events = RowTable<EventRow>(file);
     if (header.clients > 0) clients = RowTable<results::ClientRow>(file);
     if (!header.parts.timing) return;
@@ -88,6 +93,7 @@ struct ResultWriter::Tables {
     timeline = RowTable<results::TimelineRow>(file);
   }
   void write() {
+    step_values.write();
     steps.write();
     layers.write();
     node_evaluations.write();
@@ -97,6 +103,7 @@ struct ResultWriter::Tables {
   }
   void for_each(const auto& visit) {
     visit(steps);
+    visit(step_values);
     visit(evaluations);
     visit(events);
     visit(layers);
@@ -118,6 +125,7 @@ ResultWriter::ResultWriter(const ResultHeader& header, std::optional<results::Lo
       max_phases_(header.phases),
       max_nodes_(header.nodes),
       models_(header.models),
+      client_models_(header.client_models),
       flush_interval_(std::chrono::duration_cast<Clock::duration>(
           std::chrono::duration<double>(header.flush_seconds))),
       // With a trace, a collective adds a row for each node before the run can pause.
@@ -258,6 +266,19 @@ bool ResultWriter::store_model_parts(std::int64_t node,
   return !failure_;
 }
 
+bool ResultWriter::store_client_model(std::int64_t row,
+                                      const std::vector<std::span<const double>>& parts) {
+  if (!file_) return false;
+  const results::QuietErrors quiet;
+  try {
+    require_uncut();
+    write_client_model(file_.id(), client_models_, row, parts);
+  } catch (const Hdf5Error& error) {
+    fail(error);
+  }
+  return !failure_;
+}
+
 bool ResultWriter::store() {
   flush();
   if (!file_ || late_rows_ > max_late_rows_) return false;
@@ -376,7 +397,17 @@ ResultWriter ResultWriter::rewritten(const ResultHeader& header) && {
 
 ResultWriter::ResultWriter(ResultWriter&&) noexcept = default;
 
-bool ResultWriter::append(const StepRow& row) { return append(tables_->steps, row, false); }
+// A new name takes space in the file, as a new chunk does, so it is flushed at once too.
+bool ResultWriter::append(const StepRow& row) {
+  if (!takes_row()) return false;
+  bool takes_space = tables_->steps.push(row);
+  for (const auto& [name, value] : row.values) {
+    takes_space |= tables_->step_values.push({row.step, name, value});
+    takes_space |= tables_->value_names.insert(name).second;
+  }
+  if (takes_space || flush_is_due()) flush();
+  return !failure_;
+}
 bool ResultWriter::append(const EvaluationRow& row) {
   // A script may log thousands of rows in one step. They are flushed once per smallest chunk.
   const bool is_repeated = std::exchange(tables_->evaluated_step, row.step) == row.step;
@@ -384,7 +415,11 @@ bool ResultWriter::append(const EvaluationRow& row) {
                 !is_repeated || tables_->evaluations.rows() % kLateRows == 0);
 }
 bool ResultWriter::append(const EventRow& row) { return append(tables_->events, row, false); }
-bool ResultWriter::append(const MetricRow& row) { return keep(tables_->metrics, row); }
+bool ResultWriter::append(const MetricRow& row) {
+  MetricRow whole = row;  // scripts and earlier versions have no weighted means
+  whole.local_test_weighted.resize(row.test.size(), results::kNone);
+  return keep(tables_->metrics, whole);
+}
 bool ResultWriter::append(const LayerRow& row) { return keep(tables_->layers, row); }
 bool ResultWriter::append(const NodeEvaluationRow& row) {
   return keep(tables_->node_evaluations, row);

@@ -89,6 +89,7 @@ struct ResultHeader {
   results::ClusterRecord cluster = {};
   results::RoundsRecord rounds = {};
   std::int64_t clients = 0;  ///< maximum rows of /clients; 0: no such group
+  results::ClientModelsRecord client_models = {};
 };
 
 /// How a run ended. `reason` explains an early end, and is truncated to 256 bytes.
@@ -132,7 +133,8 @@ class ResultWriter {
   ~ResultWriter();
 
   /// Appends a row. Steps must ascend, and an evaluation follows the row of its step. Returns false
-  /// if the run must pause; see failure(). An EventRow requires parts.trace.
+  /// if the run must pause; see failure(). An EventRow requires parts.trace, and
+  /// StepRow::values requires parts.step_values.
   bool append(const StepRow& row);
   bool append(const EvaluationRow& row);
   bool append(const EventRow& row);
@@ -171,6 +173,8 @@ class ResultWriter {
   }
   /// Takes the concatenation in parts, each of which holds whole tensors.
   bool store_model_parts(std::int64_t node, const std::vector<std::span<const double>>& parts);
+  /// Stores a row of header.client_models likewise. Call it before storing the averaged model.
+  bool store_client_model(std::int64_t row, const std::vector<std::span<const double>>& parts);
 
   /// Writes the last rows and closes the file. After a failure, kComplete is stored as kFailed with
   /// that reason. Returns false if even that couldn't be written, or if the file is unreadable.
@@ -203,6 +207,7 @@ class ResultWriter {
   std::int64_t closing_space_ = 0;
   std::int64_t max_phases_ = 0, max_nodes_ = 0;
   results::ModelRecord models_;
+  results::ClientModelsRecord client_models_;
   Clock::duration flush_interval_{};
   Clock::time_point flushed_ = Clock::now();
   std::uintmax_t flushed_bytes_ = 0;  ///< file size at the last flush

@@ -166,11 +166,20 @@ struct ModelRecord {
   }
 };
 
+/// /client_models: the private tensors of sampled clients.
+struct ClientModelsRecord {
+  std::int64_t clients = 0;                ///< number of all clients; 0: no such group
+  std::vector<TensorRecord> tensors = {};  ///< empty if nothing is private
+  /// The client of each row, ascending. The first is −1, for all clients that haven't trained.
+  std::vector<std::int32_t> owners = {};
+};
+
 /// Columns and groups that only some runs have.
 struct OptionalParts {
-  bool estimates = false;  ///< in /steps
-  bool trace = false;      ///< /events
-  bool timing = false;     ///< /links, /critical_path and /timeline
+  bool estimates = false;    ///< in /steps
+  bool trace = false;        ///< /events
+  bool timing = false;       ///< /links, /critical_path and /timeline
+  bool step_values = false;  ///< /step_values
   bool operator==(const OptionalParts&) const = default;
 };
 

@@ -22,6 +22,7 @@ std::vector<MetricColumn> metric_columns(const std::vector<std::string>& metrics
   if (!are_logged) add("local_test", "_mean", &MetricRow::local_test_mean);
   add("local_test", "_min", &MetricRow::local_test_min);
   add("local_test", "_max", &MetricRow::local_test_max);
+  if (!are_logged) add("local_test", "_weighted", &MetricRow::local_test_weighted);
   return columns;
 }
 

@@ -6,6 +6,7 @@
 //   local_test_mean        local_test_f1_mean
 //   local_test_min         local_test_f1_min       val/loss_min
 //   local_test_max         local_test_f1_max       val/loss_max
+//   local_test_weighted    local_test_f1_weighted
 #pragma once
 
 #include <cstddef>

@@ -4,8 +4,10 @@
 #include <hdf5.h>
 #include <hdf5_hl.h>
 
+#include <algorithm>
 #include <charconv>
 #include <exception>
+#include <set>
 #include <tuple>
 
 #include "base/errors.h"
@@ -264,7 +266,8 @@ void read_metric_names(Inspection& inspection, std::vector<std::string>& names) 
 OptionalParts present_parts(Hdf5Id file) {
   return {.estimates = exists(file, "steps/critical_distance"),
           .trace = exists(file, "events"),
-          .timing = exists(file, "critical_path")};
+          .timing = exists(file, "critical_path"),
+          .step_values = exists(file, "step_values")};
 }
 
 void read_scenario(Inspection& inspection, ResultFile& result) {
@@ -287,11 +290,28 @@ void read_fixed(Inspection& inspection, ResultFile& result) {
   result.parts = present_parts(inspection.file());
 }
 
+std::vector<StepValueRow> read_step_values(Inspection& inspection, ResultFile& result) {
+  std::vector<StepValueRow> values = read_table<StepValueRow>(inspection);
+  std::set<std::string_view> known;
+  for (const StepValueRow& one : values)
+    if (known.insert(one.name).second) result.value_names.push_back(one.name);
+  return values;
+}
+
+// A growing file may have values of a step whose row isn't written yet.
+void add_values(const std::vector<StepValueRow>& values, std::vector<StepRow>& steps) {
+  for (StepRow& row : steps)
+    for (const StepValueRow& one :
+         std::ranges::equal_range(values, row.step, {}, &StepValueRow::step))
+      row.values.push_back({one.name, one.value});
+}
+
 void read_without_events(Inspection& inspection, ResultFile& result) {
   read_fixed(inspection, result);
   for_each_table([&]<class Row>(std::vector<Row> ResultFile::* rows) {
     result.*rows = read_table<Row>(inspection);
   });
+  add_values(read_step_values(inspection, result), result.steps);
   result.timing.links = read_table<LinkRow>(inspection);
   result.timing.critical_path = read_table<PathRow>(inspection);
   result.timing.timeline = read_table<TimelineRow>(inspection);
@@ -347,10 +367,12 @@ void read_in_pieces(const std::filesystem::path& path,
                     const std::function<void(const ResultFile&)>& visit) {
   read(path, [&](Inspection& inspection, ResultFile& result) {
     read_fixed(inspection, result);
+    const std::vector<StepValueRow> values = read_step_values(inspection, result);
     const auto visit_rows = [&]<class Row>(std::vector<Row> ResultFile::* rows) {
       TableReader<Row> table(inspection);
       while (table.rows_left() > 0) {
         result.*rows = table.next();
+        add_values(values, result.steps);
         if (inspection.problems() == 0) visit(result);
       }
       result.*rows = {};

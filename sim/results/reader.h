@@ -60,8 +60,9 @@ struct ResultFile {
   std::vector<MetricRow> metric_rows = {};  ///< one for each evaluation, or none
   std::vector<std::string> notes = {};      ///< caveats on the run, such as a key without effect
   ClusterRecord cluster = {};
-  TimingRows timing = {};               ///< empty until the run has ended
-  std::vector<ClientRow> clients = {};  ///< empty until a run that evaluates them has ended
+  TimingRows timing = {};                     ///< empty until the run has ended
+  std::vector<ClientRow> clients = {};        ///< empty until a run that evaluates them has ended
+  std::vector<std::string> value_names = {};  ///< the names in StepRow::values, as they appear
 };
 
 /// Calls visit(&ResultFile::MEMBER) for each table except the events and the timing. If several

@@ -124,7 +124,7 @@ void drop_unfinished_models(Hdf5Id file) {
   Handle model = own(H5Gopen2(file, "model", H5P_DEFAULT), H5Gclose, "open /model");
   if (read_attribute(model.id(), "step") != AttributeValue(std::int64_t{0})) return;
   model.close("close /model");
-  for (const char* group : {"model", "node_models"})
+  for (const char* group : {"model", "node_models", "client_models"})
     if (exists(file, group)) require(H5Ldelete(file, group, H5P_DEFAULT), "remove a model");
 }
 
@@ -139,6 +139,9 @@ void mend(const std::filesystem::path& copy, ResultFile& killed, RepairReport& r
                        cut(file.id(), killed.timing.links) +
                        cut(file.id(), killed.timing.critical_path) +
                        cut(file.id(), killed.timing.timeline) + cut(file.id(), killed.clients);
+  std::vector<StepValueRow> values;
+  for (const StepRow& row : killed.steps) values.resize(values.size() + row.values.size());
+  report.cut_columns += cut(file.id(), values);
   report.steps = std::ssize(killed.steps);
   report.evaluations = std::ssize(killed.evaluations);
   drop_unfinished_models(file.id());

@@ -24,6 +24,7 @@ inline constexpr std::int64_t kNoNode = -1;
 /// The maximum bytes of a value in a string column.
 inline constexpr std::size_t kTextWidth = 64;
 inline constexpr std::size_t kEventKindWidth = 16;
+inline constexpr std::size_t kValueNameWidth = 1000;
 
 /// Whether a column is in every file, only in runs with estimates, or (kAdded) in all files except
 /// those of earlier versions. Where a column is absent, rows hold NaN or kNotCounted.
@@ -56,6 +57,17 @@ void persist_columns(Archive& archive, Row& row, std::uint64_t before) {
     std::visit([&](auto member) { archive(row.*member); }, column.member);
 }
 
+/// A number that training steps have reported besides their loss.
+struct StepValue {
+  std::string name = {};
+  double value = kNone;
+
+  template <class Archive>
+  void persist(Archive& archive) {
+    archive(name, value);
+  }
+};
+
 /// A row of /steps: one logical step, once the last node has finished it.
 struct StepRow {
   std::int64_t step = 0;
@@ -79,10 +91,20 @@ struct StepRow {
   double noise_variance = kNone, smoothness = kNone, critical_distance = kNone;  ///< with control
   double gradient_variance = kNone;                                              ///< with control
   std::int64_t distance_tests = kNotCounted;
+  double round = kNone;
+  std::vector<StepValue> values = {};  ///< means over the nodes, which /step_values stores
+
+  /// Returns the entry of `values` with this name, or NaN.
+  double value(std::string_view name) const {
+    for (const StepValue& one : values)
+      if (one.name == name) return one.value;
+    return kNone;
+  }
 
   template <class Archive>
   void persist(Archive& archive) {
     persist_columns(archive, *this, 23);
+    archive.since(15, values);
   }
 };
 template <>
@@ -124,6 +146,23 @@ inline constexpr auto kColumns<StepRow> = std::to_array<Column<StepRow>>({
      &StepRow::gradient_variance, Presence::kWithEstimates},
     {"distance_tests", "1", "tests of the consensus distance in the step (theta and sketch)",
      &StepRow::distance_tests, Presence::kAdded},
+    {"round", "1", "rounds done, with the fraction of the current one", &StepRow::round,
+     Presence::kAdded},
+});
+
+/// A row of /step_values: one of StepRow::values. A new name needs no new dataset, which a file
+/// can't get while it is being read.
+struct StepValueRow {
+  std::int64_t step = 0;
+  std::string name = {};
+  double value = kNone;
+};
+template <>
+inline constexpr auto kColumns<StepValueRow> = std::to_array<Column<StepValueRow>>({
+    {"step", "1", "logical steps done, as in /steps", &StepValueRow::step},
+    {"name", "1", "key in the step's dict, or argument of consim.log", &StepValueRow::name,
+     Presence::kAlways, kValueNameWidth},
+    {"value", "1", "mean over the nodes that reported it in the step", &StepValueRow::value},
 });
 
 /// /evaluations: the averaged model after a logical step.
@@ -144,6 +183,10 @@ struct EvaluationRow {
   double hessian_eigenvalue = kNone;                 ///< largest, on the gradient sample
   double hessian_trace = kNone, hessian_trace_error = kNone;
   std::int64_t bytes_sent = kNotCounted;  ///< B, cumulative over all nodes
+  double round = kNone;
+  double local_test_accuracy_weighted = kNone;
+  double local_test_loss_mean = kNone, local_test_loss_min = kNone, local_test_loss_max = kNone,
+         local_test_loss_weighted = kNone;
 
   template <class Archive>
   void persist(Archive& archive) {
@@ -193,6 +236,20 @@ inline constexpr auto kColumns<EvaluationRow> = std::to_array<Column<EvaluationR
      &EvaluationRow::hessian_trace_error, Presence::kAdded},
     {"bytes_sent", "B", "bytes sent by all nodes since the start", &EvaluationRow::bytes_sent,
      Presence::kAdded},
+    {"round", "1", "rounds done, with the fraction of the current one", &EvaluationRow::round,
+     Presence::kAdded},
+    {"local_test_accuracy_weighted", "1",
+     "mean test accuracy of the nodes' own models, weighted by their test samples",
+     &EvaluationRow::local_test_accuracy_weighted, Presence::kAdded},
+    {"local_test_loss_mean", "1", "mean test loss of the nodes' own models",
+     &EvaluationRow::local_test_loss_mean, Presence::kAdded},
+    {"local_test_loss_min", "1", "lowest test loss of the nodes' own models",
+     &EvaluationRow::local_test_loss_min, Presence::kAdded},
+    {"local_test_loss_max", "1", "highest test loss of the nodes' own models",
+     &EvaluationRow::local_test_loss_max, Presence::kAdded},
+    {"local_test_loss_weighted", "1",
+     "mean test loss of the nodes' own models, weighted by their test samples",
+     &EvaluationRow::local_test_loss_weighted, Presence::kAdded},
 });
 
 /// A row of /layers: the consensus distance Ξ of each layer, at an evaluation.
@@ -244,6 +301,7 @@ struct MetricRow {
   std::int64_t step = 0;
   std::vector<double> test = {};
   std::vector<double> local_test_mean = {}, local_test_min = {}, local_test_max = {};
+  std::vector<double> local_test_weighted = {};
 
   template <class Archive>
   void persist(Archive& archive) {
@@ -258,6 +316,8 @@ inline constexpr auto kColumns<MetricRow> = std::to_array<Column<MetricRow>>({
      &MetricRow::local_test_mean},
     {"local_test_min", "1", "its lowest value among the nodes", &MetricRow::local_test_min},
     {"local_test_max", "1", "its highest value among the nodes", &MetricRow::local_test_max},
+    {"local_test_weighted", "1", "its mean over the nodes, weighted by their test samples",
+     &MetricRow::local_test_weighted, Presence::kAdded},
 });
 
 /// A row of /phases. `start` and `end` are logical steps, and `end` is exclusive.
@@ -323,7 +383,8 @@ inline constexpr auto kColumns<NodeRow> = std::to_array<Column<NodeRow>>({
 /// A row of /clients: the model of a client in the last evaluation of all clients.
 struct ClientRow {
   std::int64_t client = 0, rounds = 0, test_samples = 0;
-  double local_test_accuracy = kNone;
+  double local_test_accuracy = kNone, local_test_loss = kNone;
+  std::vector<double> local_test = {};  ///< one value for each custom metric
 };
 template <>
 inline constexpr auto kColumns<ClientRow> = std::to_array<Column<ClientRow>>({
@@ -333,6 +394,10 @@ inline constexpr auto kColumns<ClientRow> = std::to_array<Column<ClientRow>>({
      &ClientRow::test_samples},
     {"local_test_accuracy", "1", "test accuracy of the client's own model in that evaluation",
      &ClientRow::local_test_accuracy},
+    {"local_test_loss", "1", "test loss of that model", &ClientRow::local_test_loss,
+     Presence::kAdded},
+    {"local_test", "1", "each custom metric of that model, if the run has any",
+     &ClientRow::local_test, Presence::kAdded},
 });
 
 /// A row of /events: one activity of one node. Recorded only if the run is traced.

@@ -58,6 +58,9 @@ constexpr auto kFixedDatasets = std::to_array<DatasetText>({
     {"node_evaluations", "node", "1", "node", "number of the node, from 0"},
     {"metrics", "metric", "1", "metric", "number of the custom metric, from 0"},
     {"metrics", "name", "1", "metric", "name of the custom metric"},
+    {"clients", "metric", "1", "metric", "number of the custom metric, as in /metrics", true},
+    {"client_models", "(client)", "1", "(client)",
+     "client of each row; -1 for those that have not trained"},
     {"samples", "sample", "1", "sample", "number of the training sample, from 0"},
     {"samples", "node_of_sample", "1", "sample", "node that holds the sample; -1: none"},
     {"samples", "node", "1", "node", "number of the node, from 0"},
@@ -129,6 +132,11 @@ Table<StepRow> table_of<StepRow>() {
   return {"steps", "a row for each recorded step", 1024, false, kColumns<StepRow>};
 }
 template <>
+Table<StepValueRow> table_of<StepValueRow>() {
+  return {"step_values", "a row for each value that a custom model reported in a recorded step",
+          1024, true, kColumns<StepValueRow>};
+}
+template <>
 Table<EvaluationRow> table_of<EvaluationRow>() {
   return {"evaluations", "a row for each evaluation of the averaged model", 128, false,
           kColumns<EvaluationRow>};
@@ -176,7 +184,8 @@ Table<NodeRow> table_of<NodeRow>() {
 }
 template <>
 Table<ClientRow> table_of<ClientRow>() {
-  return {"clients", "a row for each client, written at the end", 1024, true, kColumns<ClientRow>};
+  return {"clients", "a row for each client, written at the end", 1024, true, kColumns<ClientRow>,
+          "metric"};
 }
 template <>
 Table<LinkRow> table_of<LinkRow>() {

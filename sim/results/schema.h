@@ -49,6 +49,8 @@ Table<Row> table_of();
 template <>
 Table<StepRow> table_of<StepRow>();
 template <>
+Table<StepValueRow> table_of<StepValueRow>();
+template <>
 Table<EvaluationRow> table_of<EvaluationRow>();
 template <>
 Table<LayerRow> table_of<LayerRow>();

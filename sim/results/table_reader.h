@@ -236,6 +236,7 @@ class TableReader {
   void fill_absent(std::vector<Row>& rows) {
     if (table_.across.empty()) return;
     const std::string scale = std::string(table_.group) + '/' + std::string(table_.across);
+    if (!exists(inspection_.file(), scale)) return;  // then there are no such columns
     inspection_.attempt(scale, [&] {
       const std::uint64_t width = DatasetReader(inspection_.file(), scale).shape().front();
       for (const Column<Row>& column : table_.columns) {

@@ -29,6 +29,7 @@
 #include "base/bleu.h"
 #include "base/check.h"
 #include "base/node.h"
+#include "sim/results/rows.h"
 
 namespace consim::sim {
 
@@ -171,6 +172,7 @@ struct StepEffects {
   /// In-place change of the parameters by the forward pass, as in a max-norm layer: d values, or
   /// empty.
   std::vector<float> change = {};
+  std::vector<results::StepValue> values = {};  ///< what the step has reported, for the result
 };
 
 /// A model's input and output format, for using it after the run.
@@ -220,7 +222,7 @@ struct Score {
   }
 };
 
-/// The score of the averaged model, whose loss need not be a plain mean over the scored targets.
+/// The score of a model, whose loss need not be a plain mean over the scored targets.
 struct WeightedScore {
   Score score = {};
   double weight = 0;  ///< the mean loss is score.loss / weight; e.g. the sum of class weights
@@ -233,6 +235,14 @@ struct WeightedScore {
     weight += other.weight;
     log_loss += other.log_loss;
     return *this;
+  }
+
+  /// Saves the score of a local model. Earlier formats have no weight, so their mean loss is NaN.
+  template <class Archive>
+  void persist(Archive& archive) {
+    archive(score);
+    if constexpr (Archive::kLoading) weight = std::numeric_limits<double>::quiet_NaN();
+    archive.since(15, weight);
   }
 };
 

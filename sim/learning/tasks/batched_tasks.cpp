@@ -80,7 +80,8 @@ void BatchedTasks::run_gradients(std::span<const TensorTask* const> tasks) {
   std::vector<StepEffects> effects = backend_.gradients(jobs);
   for (std::size_t i = 0; i < jobs.size(); ++i) {
     const NodeId node = jobs[i].place.node;
-    store_.keep_effects(node, std::move(effects.at(i)));
+    gradient_of(*tasks[i])->moments->take_values(node, effects.at(i));
+    store_.keep_effects(node, std::move(effects[i]));
     if (const auto* step = row_task_as<LocalStep>(*tasks[i]))
       add_update({step->update, jobs[i].point, jobs[i].out}, node, true);
   }

@@ -1,7 +1,9 @@
 #include "sim/learning/tasks/moments.h"
 
 #include <cmath>
+#include <map>
 #include <numeric>
+#include <utility>
 
 namespace consim::sim {
 namespace {
@@ -14,7 +16,23 @@ double norm(const std::vector<double>& values) {
   return std::sqrt(std::inner_product(values.begin(), values.end(), values.begin(), 0.0));
 }
 
+// Returns the mean of each name over the nodes that have reported it, sorted by name.
+std::vector<results::StepValue> mean_values(const StepMoments& moments) {
+  std::map<std::string, std::vector<double>> by_name;
+  for (const auto& of_node : moments.values)
+    for (const auto& [name, value] : of_node) by_name[name].push_back(value);
+  std::vector<results::StepValue> means;
+  for (const auto& [name, values] : by_name)
+    means.push_back({name, sum(values) / static_cast<double>(values.size())});
+  return means;
+}
+
 }  // namespace
+
+void StepMoments::take_values(NodeId node, StepEffects& effects) {
+  for (results::StepValue& one : std::exchange(effects.values, {}))
+    values.at(static_cast<std::size_t>(node)).push_back(std::move(one));
+}
 
 double StageMoments::distance() const {
   if (folded == 0) return kNotMeasured;
@@ -58,6 +76,7 @@ StepMeasurement measure(const StepMoments& moments) {
   result.local_gradient_norm = local_gradient_norm(moments);
   result.theta = has_mixed ? std::sqrt(sum(moments.displacement) / n) : kNotMeasured;
   result.gradients = gradient_spread(moments);
+  result.values = mean_values(moments);
   return result;
 }
 
@@ -73,9 +92,9 @@ StepMeasurement measure(const StepMoments& moments, const std::vector<double>& p
 
 namespace {
 
-std::vector<double> accuracies(const std::vector<Score>& scores, std::size_t nodes) {
+std::vector<double> accuracies(const std::vector<WeightedScore>& scores, std::size_t nodes) {
   std::vector<double> result(nodes, kNotMeasured);
-  for (std::size_t i = 0; i < scores.size(); ++i) result[i] = scores[i].accuracy();
+  for (std::size_t i = 0; i < scores.size(); ++i) result[i] = scores[i].score.accuracy();
   return result;
 }
 

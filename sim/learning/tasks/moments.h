@@ -64,15 +64,20 @@ struct StepMoments {
   std::vector<double> gradient_square;  ///< sum of ‖g‖² by node, if measured
   /// ‖Σ_j w_ij x_j − x_i‖² by node and piece, in recorded and evaluated steps.
   std::vector<double> displacement;
-  std::vector<Score> local_test;                ///< scores of the local models, if evaluated
-  std::vector<Score> local_test_before_mixing;  ///< their scores before mixing
-  std::vector<double> deviation;                ///< ‖x_i − mean‖² by node and piece, if measured
-  std::vector<RowId> kept = {};  ///< each node's final row, until the step is settled
-  std::int64_t pending = 0;      ///< unfinished tasks that write to these moments
-  double square_of_update = 0;   ///< ‖mean − the previous step's mean‖², once the step is settled
-  bool is_settled = false;       ///< all sums are final, and no task writes to these moments
-  TaskRef last_buffers = {};     ///< the last task that adds to `after.buffers`
-  std::string attributes = {};   ///< of the averaged model, in evaluation steps (node_models.h)
+  std::vector<WeightedScore> local_test;  ///< scores of the local models, if evaluated
+  std::vector<WeightedScore> local_test_before_mixing;  ///< their scores before mixing
+  std::vector<double> deviation;  ///< ‖x_i − mean‖² by node and piece, if measured
+  std::vector<RowId> kept = {};   ///< each node's final row, until the step is settled
+  std::int64_t pending = 0;       ///< unfinished tasks that write to these moments
+  double square_of_update = 0;    ///< ‖mean − the previous step's mean‖², once the step is settled
+  bool is_settled = false;        ///< all sums are final, and no task writes to these moments
+  TaskRef last_buffers = {};      ///< the last task that adds to `after.buffers`
+  std::string attributes = {};    ///< of the averaged model, in evaluation steps (node_models.h)
+  /// StepEffects::values by node; empty if the learner has no effects.
+  std::vector<std::vector<results::StepValue>> values = {};
+
+  /// Moves the values out of the effects of a node's gradient.
+  void take_values(NodeId node, StepEffects& effects);
 
   template <class Archive>
   void persist(Archive& archive) {
@@ -80,6 +85,7 @@ struct StepMoments {
     archive(before_mixing, after_mixing, after, gradient, probe, gradients, deviation, kept);
     archive.since(10, square_of_update, is_settled);
     archive.since(13, attributes);
+    archive.since(15, values);
   }
 };
 

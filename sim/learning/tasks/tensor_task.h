@@ -200,7 +200,7 @@ struct EvaluateNode {
   NodeModel model = {};
   ConstRow buffers = {};
   std::int64_t parts = 0;
-  Score* score = nullptr;          ///< has no samples until the evaluation is complete
+  WeightedScore* score = nullptr;  ///< has no samples until the evaluation is complete
   StepMoments* moments = nullptr;  ///< counts this task as pending
   std::vector<UnscoredModel>* unscored = nullptr;  ///< receives the model if the run is stopped
   std::int64_t first_part = 0;

@@ -59,7 +59,11 @@ void take_gradient(const NodeGradient& task, Store& store, Workspace& workspace,
   workspace.worker->choose_model({.node = task.node, .is_own = true});
   task.moments->loss[place] += workspace.worker->loss_and_gradient(
       {task.node, task.batch}, store.row(task.point), store.buffers(task.node), out);
-  if (!store.effects.empty()) store.keep_effects(task.node, workspace.worker->effects());
+  if (!store.effects.empty()) {
+    StepEffects effects = workspace.worker->effects();
+    task.moments->take_values(task.node, effects);
+    store.keep_effects(task.node, std::move(effects));
+  }
   if (!task.moments->gradient_square.empty())
     task.moments->gradient_square[place] += measured_square(ConstRow(out).as<T>());
   if (task.copy != kNoRow && store.row(task.copy).data() != out.data())
