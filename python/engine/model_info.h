@@ -44,9 +44,8 @@ struct ModelInfo {
   std::string device, library;  ///< `library` is the version of PyTorch
   std::string numerics;         ///< the choices that affect rounding
   bool in_processes = false;
-  bool moves_gradients = false;      ///< a worker holds the gradient of one parameter at a time
-  std::int64_t output_bytes = 0;     ///< size of the model's outputs for one sample
-  std::int64_t attribute_bytes = 0;  ///< size of what steps change besides the rows
+  bool moves_gradients = false;   ///< a worker holds the gradient of one parameter at a time
+  std::int64_t output_bytes = 0;  ///< size of the model's outputs for one sample
 
   // The rounds.
   std::vector<int> buffer_owners;  ///< the sim::StateOwner of each of `buffers`

@@ -336,8 +336,8 @@ PythonLearner::InitialModel PythonLearner::initial_model() const {
   model.layout.buffers = std::ssize(model.buffers);
   model.layout.blocks = blocks_of(info_.parameters);
   model.layout.buffer_blocks = blocks_of(info_.buffers);
-  for (std::size_t i = 0; i < info_.buffer_owners.size(); ++i)
-    model.layout.buffer_blocks.at(i).owner = static_cast<sim::StateOwner>(info_.buffer_owners[i]);
+  for (const int owner : info_.buffer_owners)
+    model.layout.buffer_owners.push_back(static_cast<sim::StateOwner>(owner));
   model.layout.has_round_hooks = info_.has_round_hooks;
   for (const sim::ParameterBlock& block : model.layout.blocks) model.layout.dimension += block.size;
   for (const auto& [first, second] : info_.aliases) model.layout.aliases.push_back({first, second});
@@ -400,10 +400,6 @@ std::shared_ptr<sim::NodeModels> PythonLearner::start_models(int nodes) const {
   const nb::object models = training_.attr("nodes");
   call(models.attr("start"), nodes);
   return std::make_shared<PythonModels>(models);
-}
-
-bool PythonLearner::changes_attributes() const {
-  return is_custom(config()) && info_.attribute_bytes > 0;
 }
 
 std::int64_t PythonLearner::model_bytes(int nodes) const {

@@ -59,7 +59,6 @@ class PythonLearner final : public models::ModelLearner {
   std::vector<std::string> metric_names() const override { return info_.metric_names; }
   std::vector<std::string> notes() const override;
   std::shared_ptr<sim::NodeModels> start_models(int nodes) const override;
-  bool changes_attributes() const override;
   std::int64_t model_bytes(int nodes) const override;
   const sim::CustomOptimizer* custom_optimizer() const override {
     return optimizer_ ? &*optimizer_ : nullptr;

@@ -125,8 +125,8 @@ class RoundNotes {
     const sim::ParameterLayout& layout = learner->layout();
     if (layout.buffers > sim::width_of(parts_.private_columns.unsent_buffers)) return "";
     if (layout.buffers == 0) return base::no_effect({key}, "the model has no buffers");
-    const bool has_private = std::ranges::count(layout.buffer_blocks, sim::StateOwner::kModel,
-                                                &sim::ParameterBlock::owner) > 0;
+    const bool has_private = layout.buffer_owners.empty() ||
+                             std::ranges::count(layout.buffer_owners, sim::StateOwner::kModel) > 0;
     return base::no_effect(
         {key}, has_private ? "all buffers are private"
                            : "the model has no buffers besides its attributes and frozen parts");

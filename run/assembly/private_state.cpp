@@ -151,10 +151,12 @@ sim::PrivateColumns checked_private_columns(const Scenario& scenario, const Asse
 
 const sim::ParameterBlock* first_shared_buffer(const Assembly& parts) {
   const std::vector<sim::ColumnRange>& own = parts.private_columns.buffers;
-  for (const sim::ParameterBlock& block : parts.machine.learner->layout().buffer_blocks)
-    if (block.owner == sim::StateOwner::kModel &&
-        !std::ranges::binary_search(own, block.offset, {}, &sim::ColumnRange::begin))
-      return &block;
+  const sim::ParameterLayout& layout = parts.machine.learner->layout();
+  for (std::size_t i = 0; i < layout.buffer_blocks.size(); ++i)
+    if (layout.owner_of(i) == sim::StateOwner::kModel &&
+        !std::ranges::binary_search(own, layout.buffer_blocks[i].offset, {},
+                                    &sim::ColumnRange::begin))
+      return &layout.buffer_blocks[i];
   return nullptr;
 }
 

@@ -57,7 +57,7 @@ void MessageLog::start_over() {
   const fs::path file = config_.folder / "parameters.csv";
   std::ofstream out(file);
   out << "name,shape,begin,end\n";
-  for (const auto& [name, shape, offset, size, owner] : config_.parameters)
+  for (const auto& [name, shape, offset, size] : config_.parameters)
     out << fmt::format("{},{},{},{}\n", base::csv_field(name), base::joined(shape, "x"), offset,
                        offset + size);
   if (out.flush().fail()) failure_ = file.string() + " can't be written";

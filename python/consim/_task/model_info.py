@@ -71,7 +71,6 @@ def make(
         in_processes=in_processes,
         moves_gradients=moves_gradients,
         output_bytes=runner.findings.output_bytes,
-        attribute_bytes=runner.findings.attribute_bytes,
         buffer_owners=buffer_owners,
         has_round_hooks=has_round_hooks,
     )

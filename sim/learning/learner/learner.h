@@ -144,7 +144,6 @@ struct ParameterBlock {
   std::vector<std::int64_t> shape;
   std::int64_t offset = 0;
   std::int64_t size = 0;
-  StateOwner owner = StateOwner::kModel;
 };
 
 /// A later name of a tied tensor. Its block has the first name.
@@ -163,6 +162,11 @@ struct ParameterLayout {
   bool has_effects = false;  ///< workers report StepEffects, which requires Scalar::kFloat
   std::vector<TensorAlias> aliases = {};
   bool has_round_hooks = false;  ///< the nodes' models implement NodeModels::call_round_hook
+  std::vector<StateOwner> buffer_owners = {};  ///< by buffer block; empty: all are kModel
+
+  StateOwner owner_of(std::size_t block) const {
+    return buffer_owners.empty() ? StateOwner::kModel : buffer_owners[block];
+  }
 };
 
 /// Side effects of a training step, besides its gradient. The next optimizer update accounts for

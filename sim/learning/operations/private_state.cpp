@@ -25,29 +25,25 @@ description::Format<PrivateState> PrivateState::format() {
 
 // In the row of buffers, the name of a value that isn't a plain tensor ends with '@' and its type.
 bool PrivateState::has(const ParameterBlock& block) const {
-  if (block.owner == StateOwner::kClient) return true;
   return !tensors.empty() &&
          DeclaredSize{.include = tensors}.selects(block.name.substr(0, block.name.find('@')));
 }
 
 PrivateColumns private_columns(const PrivateState& state, const ParameterLayout& layout) {
-  const auto among = [](const std::vector<ParameterBlock>& blocks, const auto& is_selected) {
-    std::vector<ColumnRange> ranges;
-    for (const ParameterBlock& block : blocks)
-      if (is_selected(block)) ranges.push_back({block.offset, block.offset + block.size});
-    return ranges;
-  };
-  const auto is_private = [&](const ParameterBlock& block) { return state.has(block); };
-  const auto is_unsent = [&](const ParameterBlock& block) {
-    return state.has(block) || block.owner == StateOwner::kNode;
-  };
-  const auto was_private = [&](const ParameterBlock& block) {
-    return state.has({block.name, {}}) ||
-           (state.has_attributes() && block.name.find('@') != std::string::npos);
-  };
-  return {among(layout.blocks, is_private), among(layout.buffer_blocks, is_private),
-          state.has_attributes(), among(layout.buffer_blocks, is_unsent),
-          among(layout.buffer_blocks, was_private)};
+  PrivateColumns columns{.has_attributes = state.has_attributes()};
+  for (const ParameterBlock& block : layout.blocks)
+    if (state.has(block)) columns.parameters.push_back({block.offset, block.offset + block.size});
+  for (std::size_t i = 0; i < layout.buffer_blocks.size(); ++i) {
+    const ParameterBlock& block = layout.buffer_blocks[i];
+    const ColumnRange range{block.offset, block.offset + block.size};
+    const bool is_listed = state.has(block), is_typed = block.name.find('@') != std::string::npos;
+    const bool is_private = is_listed || layout.owner_of(i) == StateOwner::kClient;
+    if (is_private) columns.buffers.push_back(range);
+    if (is_private || layout.owner_of(i) == StateOwner::kNode)
+      columns.unsent_buffers.push_back(range);
+    if (is_listed || (state.has_attributes() && is_typed)) columns.former_buffers.push_back(range);
+  }
+  return columns;
 }
 
 std::int64_t width_of(std::span<const ColumnRange> ranges) {

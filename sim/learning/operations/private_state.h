@@ -30,7 +30,7 @@ struct PrivateState {
   static description::Format<PrivateState> format();
 
   bool has_attributes() const { return attributes == Owner::kClient; }
-  /// Whether a block of the layout is private.
+  /// Whether `tensors` lists a block of the layout.
   bool has(const ParameterBlock& block) const;
 };
 
