@@ -12,6 +12,9 @@ consim_compile_settings(consim_test_no_locks)
 add_library(consim_test_marking_rule MODULE marking_rule.cpp)
 target_link_libraries(consim_test_marking_rule PRIVATE consim::algorithms)
 consim_compile_settings(consim_test_marking_rule)
+add_library(consim_test_round_rule MODULE round_rule.cpp)
+target_link_libraries(consim_test_round_rule PRIVATE consim::algorithms)
+consim_compile_settings(consim_test_round_rule)
 add_library(consim_test_outdated_rule MODULE outdated_rule.cpp)
 consim_compile_settings(consim_test_outdated_rule)
 
@@ -43,7 +46,7 @@ function(consim_add_program_test name)
   endif()
   set(environment "CONSIM_SOURCE_DIR=${PROJECT_SOURCE_DIR}" "CONSIM_MOMENT_LIBRARY=$<TARGET_FILE:consim_test_moment>"
     "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>" "CONSIM_MARKING_LIBRARY=$<TARGET_FILE:consim_test_marking_rule>"
-    "CONSIM_OUTDATED_LIBRARY=$<TARGET_FILE:consim_test_outdated_rule>"
+    "CONSIM_OUTDATED_LIBRARY=$<TARGET_FILE:consim_test_outdated_rule>" "CONSIM_ROUND_LIBRARY=$<TARGET_FILE:consim_test_round_rule>"
     "CONSIM_TEST_TIMEOUT=${CONSIM_TEST_TIMEOUT}")
   if(CONSIM_TORCH)
     list(APPEND environment "CONSIM_WITH_TORCH=1" "CONSIM_TEST_MODELS=$<TARGET_FILE:test_models_torch>")

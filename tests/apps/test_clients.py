@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import os
 import unittest
 
 import program
@@ -81,6 +82,18 @@ class Clients(program.ProgramTest):
             numpy.testing.assert_allclose(found, attacked, rtol=0, atol=1e-12)
             counts.add(signs[four].sum())
         self.assertGreater(len(counts), 1)
+
+    def test_a_rule_in_cpp_sees_the_rounds_and_clients_that_the_scenario_gives(self):
+        """Client c of round r scales its update, (1 − q)(its minimum − x), by (c + 1) / (r + H)."""
+        minima = self.result(topology__nodes=12)["node_models/optimum"]
+        cohorts = [[0, 5, 7, 2], [11, 5, 3, 4]]
+        x = numpy.zeros(3)
+        for number, cohort in enumerate([*cohorts, cohorts[0]]):
+            scales = (numpy.array(cohort)[:, None] + 1) / (number + ROUND)
+            x = x + (scales * (1 - (1 - RATE) ** ROUND) * (minima[cohort] - x)).mean(axis=0)
+        rule = f"{{kind='library',file='{os.environ['CONSIM_ROUND_LIBRARY']}',period={ROUND}}}"
+        found = self.result(algorithm=rule, cluster__clients=12, cluster__participants=cohorts, run__rounds=3)
+        numpy.testing.assert_allclose(found["model/x"][:, 0], x, rtol=0, atol=1e-12)  # as above
 
     def test_as_many_clients_as_nodes_are_the_nodes(self):
         nodes, clients = self.result(), self.result(cluster__clients=4)

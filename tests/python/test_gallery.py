@@ -204,6 +204,11 @@ class Gallery(unittest.TestCase):
         shared, private = (line.get_ydata()[-1] for line in plt.gca().lines)
         self.assertGreater(private, max(0.85, shared + 0.2))
 
+    def test_federated_methods(self) -> None:
+        self.run_script("federated_methods")  # test_federated_methods.py compares each method with a loop
+        last = {line.get_label(): line.get_ydata()[-5:].mean() for line in plt.gca().lines}
+        self.assertEqual(len(last), 6)
+
     def test_dp_fedavg(self) -> None:
         found = self.run_script("dp_fedavg")
         none, some, much = (line.get_ydata()[-1] for line in plt.gca().lines)
