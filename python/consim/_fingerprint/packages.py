@@ -5,13 +5,13 @@ An installed package may be the user's own project, so an edit can change the re
 from __future__ import annotations
 
 import contextlib
-import os
 import pathlib
 import sys
 import zlib
 from collections.abc import Iterable
 
 from consim._fingerprint.evidence import Signal
+from consim._fingerprint.installed import is_installed
 from consim._fingerprint.source import short_hash
 
 PREFIX = "package."
@@ -30,8 +30,13 @@ def signals(modules: Iterable[str]) -> dict[str, Signal]:
 def _source_files(package: str) -> list[pathlib.Path]:
     attributes = getattr(sys.modules.get(package), "__dict__", {})
     places = attributes.get("__path__") or [attributes.get("__file__") or ""]
-    installed = [pathlib.Path(one) for one in places if "-packages" + os.sep in one]
-    return [file for one in installed for file in (sorted(one.rglob("*.py")) if one.is_dir() else [one])]
+    installed = [pathlib.Path(one) for one in places if is_installed(one)]
+    return [file for one in installed for file in (sorted(one.rglob("*.py")) if one.is_dir() else [_container(one)])]
+
+
+def _container(path: pathlib.Path) -> pathlib.Path:
+    """Returns the zip archive that holds a path, or else the path itself."""
+    return next((one for one in path.parents if one.is_file()), path)
 
 
 def _checksum(file: pathlib.Path) -> str:

@@ -8,12 +8,12 @@ import dis
 import functools
 import hashlib
 import linecache
-import os
 import sys
-import sysconfig
 import types
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
+
+from consim._fingerprint.installed import is_library_file, is_library_namespace
 
 Target = tuple[str, str]  # an owner and its attribute or key; the owner of a variable is ""
 
@@ -53,15 +53,9 @@ def is_library_module(module: Any) -> bool:
     if file := getattr(module, "__file__", None):
         return is_library_file(file)
     if folders := list(getattr(module, "__path__", ())):  # a package without __init__.py
-        return is_library_file(os.path.join(folders[0], ""))
+        return is_library_namespace(folders)
     name = getattr(module, "__name__", "")
     return getattr(module, "__spec__", None) is not None or "." in name
-
-
-@functools.cache
-def is_library_file(file: str) -> bool:
-    folders = (sysconfig.get_path("stdlib"), os.path.dirname(os.path.dirname(__file__)), "<frozen")
-    return "-packages" + os.sep in file or file.startswith(folders)
 
 
 @dataclasses.dataclass

@@ -6,7 +6,8 @@ stored name.
 
     probes.py            the evidence of a model, its loss and its data
     description.py       code, and the values that it reads (source.py)
-    _fingerprint/        the source files of installed packages
+    installed.py         which code is the user's
+    packages.py          the source files of installed packages
     evidence.py          fingerprints that survive rounding
     legacy_identity.py   the names of results without an identity
 """
@@ -19,11 +20,11 @@ import glob
 import os
 import pathlib
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from consim import _engine, results
-from consim._fingerprint import evidence, packages
+from consim._fingerprint import evidence, installed, packages
 from consim._fingerprint.description import Description, describe
 from consim._fingerprint.evidence import Signal
 from consim._fingerprint.source import short_hash
@@ -68,6 +69,7 @@ _SUBJECTS = {
 OPTIONAL = ("optimizer", "metrics", "local_test", "partition", "factory")
 REFERENCE_SEED = 1  # if a function makes the models, that of this seed stands for all of them
 _UNREGISTERED = "model:without_registries"
+_BY_METADATA = "installed"  # a signal that identities by the former rule of installed.py lack
 _FIELD = "field."
 _MAX_FIELDS = 300  # further fields share one signal
 # Signals that may or may not affect training, by the prefix of their keys. A warning names those that differ.
@@ -103,6 +105,7 @@ class Labels(NamedTuple):
         return (bool(self.model), bool(self.rule)) == (bool(other.model), bool(other.rule))
 
 
+Evidence = tuple[dict[str, Signal], list[Description]]
 Labeler = Callable[[str], Labels]  # the engine calls it with a scenario's output
 
 
@@ -110,26 +113,31 @@ class _Part:
     """The identity of the model with its loss and data, or that of the rule."""
 
     def __init__(
-        self,
-        title: str,
-        signals: dict[str, Signal],
-        described: list[Description],
-        legacy: Callable[[], str],
-        version: str | None,
+        self, title: str, found: Evidence, find: Callable[[], Evidence], legacy: Callable[[], str], version: str | None
     ) -> None:
-        self.signals, self._described, self._legacy = signals, described, legacy
-        decisive = {key: one for key, one in signals.items() if _is_decisive(key) and one != evidence.NOTHING}
+        """`find` collects the evidence `found` again."""
+        (self.signals, self._described), self._find, self._legacy = found, find, legacy
+        decisive = {key: one for key, one in self.signals.items() if _is_decisive(key) and one != evidence.NOTHING}
         decisive.pop(_UNREGISTERED, None)  # "model" covers it
         self.name = f"{title} {version or short_hash([evidence.to_text(decisive)])}"
+        if not installed.rules.is_former:
+            self.signals[_BY_METADATA] = Signal("metadata")
 
     def add_uncertain_signals(self) -> None:
-        fields: dict[str, list[str]] = {_FIELD: []}  # the prefix alone marks an identity that lists its fields
-        for name, value in (one for part in self._described for one in part.unread):
-            key = _FIELD + re.sub(r"[^\w.-]", "_", name)[-60:]
-            has_room = key in fields or len(fields) < _MAX_FIELDS
-            fields.setdefault(key if has_room else _FIELD + "…", []).append(repr(value))
-        self.signals.update({key: Signal(short_hash(values)) for key, values in fields.items()})
-        self.signals.update(packages.signals(one for part in self._described for one in part.libraries))
+        self.signals.update(_uncertain_signals(self._described))
+
+    @functools.cached_property
+    def _by_other_rule(self) -> dict[str, Signal]:
+        with installed.rules.using(former=_BY_METADATA in self.signals):
+            signals, described = self._find()
+            return {**signals, **_uncertain_signals(described)}
+
+    def _signals_like(self, stored: Mapping[str, Signal]) -> dict[str, Signal]:
+        """Returns the signals by the same rule for installed code as the stored ones."""
+        if (_BY_METADATA in stored) == (_BY_METADATA in self.signals) or not installed.rules.differ:
+            return self.signals
+        certain = {key: one for key, one in self.signals.items() if not key.startswith(tuple(_UNCERTAIN))}
+        return {**certain, **self._by_other_rule}
 
     @functools.cached_property
     def legacy_name(self) -> str:
@@ -142,13 +150,36 @@ class _Part:
         if not identity:
             return [] if name == self.legacy_name else ["legacy"]
         stored = evidence.from_text(identity)
-        added = [key for key in OPTIONAL if (key in stored) != (key in self.signals)]
+        signals = self._signals_like(stored)
+        added = [key for key in OPTIONAL if (key in stored) != (key in signals)]
         if _FIELD in stored:
-            added += sorted(key for key in stored.keys() ^ self.signals.keys() if key.startswith(_FIELD))
-        changed = [key for key, one in self.signals.items() if key in stored and not one.matches(stored[key])]
-        if _UNREGISTERED in stored and _UNREGISTERED in self.signals and _UNREGISTERED not in changed:
+            added += sorted(key for key in stored.keys() ^ signals.keys() if key.startswith(_FIELD))
+        changed = [key for key, one in signals.items() if key in stored and not one.matches(stored[key])]
+        if _UNREGISTERED in stored and _UNREGISTERED in signals and _UNREGISTERED not in changed:
             changed = ["registries" if key == "model" else key for key in changed]
         return list(dict.fromkeys(key.partition(":")[0] for key in added + changed))
+
+
+def _uncertain_signals(described: list[Description]) -> dict[str, Signal]:
+    fields: dict[str, list[str]] = {_FIELD: []}  # the prefix alone marks an identity that lists its fields
+    for name, value in (one for part in described for one in part.unread):
+        key = _FIELD + re.sub(r"[^\w.-]", "_", name)[-60:]
+        has_room = key in fields or len(fields) < _MAX_FIELDS
+        fields.setdefault(key if has_room else _FIELD + "…", []).append(repr(value))
+    of_fields = {key: Signal(short_hash(values)) for key, values in fields.items()}
+    return {**of_fields, **packages.signals(one for part in described for one in part.libraries)}
+
+
+def _evidence_of_task(task: Any) -> Evidence:
+    from consim._resume import probes
+
+    return probes.structure(probes.with_seed(task, REFERENCE_SEED) if task.origin else task)
+
+
+def _evidence_of_rule(rule: Any) -> Evidence:
+    found = describe(rule)
+    environment = Signal(short_hash(map(repr, sorted(found.environment.items()))))
+    return {"rule": found.values, "rule.code": found.code, "paths": found.paths, "environment": environment}, [found]
 
 
 class Identity:
@@ -173,22 +204,22 @@ class Identity:
             from consim._resume import probes  # it imports PyTorch
 
             legacy = functools.partial(legacy_identity.model_name, task)
+            find = functools.partial(_evidence_of_task, task)
             if task.origin and task.origin[1] != REFERENCE_SEED:
                 task = probes.with_seed(task, REFERENCE_SEED)
             self._weights = task.origin and probes.weights(task)
-            signals, described = probes.structure(task)
-            self.model = _Part(type(task.model).__name__, signals, described, legacy, self.version)
+            self.model = _Part(type(task.model).__name__, probes.structure(task), find, legacy, self.version)
         if rule is not None:
-            found = describe(rule)
-            signals = {"rule": found.values, "rule.code": found.code, "paths": found.paths}
-            signals["environment"] = Signal(short_hash(map(repr, sorted(found.environment.items()))))
             legacy = functools.partial(legacy_identity.rule_name, rule)
-            self.rule = _Part(rule._name(), signals, [found], legacy, self.version)
+            find = functools.partial(_evidence_of_rule, rule)
+            self.rule = _Part(rule._name(), find(), find, legacy, self.version)
 
-    def probe(self, stored: Iterable[Labels] = ()) -> None:
+    def probe(self, stored: Sequence[Labels] = ()) -> None:
         """Adds the evidence that a temporary result doesn't need, before a comparison with `stored`."""
         for part in filter(None, (self.model, self.rule)):
             part.add_uncertain_signals()
+        for one in stored if installed.rules.differ else ():
+            self.differences(one)  # evidence by another rule is collected now, before the user's code runs
         if self.model is None:
             return
         from consim._resume import probes
@@ -339,10 +370,22 @@ def pilots_of(output: pathlib.Path) -> list[pathlib.Path]:
     return sorted(output.parent.glob(f"{glob.escape(output.name.removesuffix('.h5'))}.pilot-*.h5"))
 
 
+def continued_by(options: _engine.RunOptions) -> list[pathlib.Path]:
+    """Returns the results that a run with these options may continue, the nearest first."""
+    resumed = [options.output, *pilots_of(options.output)] if options.resume else []
+    return list(filter(os.path.exists, [*resumed, *options.begin_from]))
+
+
+def as_stored(paths: Iterable[pathlib.Path]) -> contextlib.AbstractContextManager[None]:
+    """Selects the rule for installed code that wrote these results, since it decides how a model's state is stored."""
+    parts = [part for one in filter(None, map(_labels_of, paths)) for part in (one[:2], one[2:])]
+    is_former = any(name and _BY_METADATA not in evidence.from_text(identity) for name, identity in parts)
+    return installed.rules.using(former=True) if is_former else contextlib.nullcontext()
+
+
 def stored_layouts(options: _engine.RunOptions) -> Iterator[dict[str, tuple[int, ...]]]:
     """Yields the arrays in the rows of each run that a run with these options may continue, the nearest first."""
-    resumed = [options.output, *pilots_of(options.output)] if options.resume else []
-    for path in filter(os.path.exists, [*resumed, *options.begin_from]):
+    for path in continued_by(options):
         with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
             result = results.Result(path)
             late = result._read(lambda file: [name for name, one in file["model"].items() if "late" in one.attrs])

@@ -13,7 +13,6 @@ import dataclasses
 import dis
 import enum
 import functools
-import os
 import random
 import sys
 import types
@@ -24,7 +23,8 @@ import numpy
 import torch
 from torch import Tensor, nn
 
-from consim._fingerprint.source import is_library, is_library_file
+from consim._fingerprint.installed import is_installed, is_library_file
+from consim._fingerprint.source import is_library
 from consim._output.state_dicts import LOSS
 from consim._torch import compat
 
@@ -364,7 +364,7 @@ def _is_third_party(kind: type) -> bool:
     file = getattr(sys.modules.get(kind.__module__), "__file__", None) or ""
     if kind.__module__.startswith(("torch.optim", "torch.quasirandom")):  # they have state
         return True
-    return "-packages" + os.sep in file and kind.__module__.partition(".")[0] not in ("torch", "numpy", "consim")
+    return is_installed(file) and kind.__module__.partition(".")[0] not in ("torch", "numpy", "consim")
 
 
 def _fields(value: Any) -> Iterator[Any]:

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import functools
 import os
 import sys
-import sysconfig
 from collections.abc import Callable, Mapping
 from types import FrameType, FunctionType
 from typing import Any
 
+from consim._fingerprint.installed import is_library_file
+
 Globals = list[dict[str, Any]]
 
 own_packages = {"__main__"}  # the launched code, even if it is installed
-_LIBRARIES = (sysconfig.get_path("stdlib"), os.path.dirname(os.path.dirname(__file__)) + os.sep, "<frozen")
 _PYTORCH = ("torch", "triton")  # the second is its compiler, which must know the real GPU
 _imports: dict[int, list[tuple[dict[str, Any], str]]] = {}  # by the id of a function of PyTorch: its globals and names
 
@@ -48,12 +47,7 @@ def find_imports() -> None:
 
 
 def _is_own(file: str | None, package: str) -> bool:
-    return package in own_packages or not (package == "torch" or _is_installed(file or "<frozen>"))
-
-
-@functools.cache
-def _is_installed(file: str) -> bool:
-    return "-packages/" in file or file.startswith(_LIBRARIES)
+    return package in own_packages or not (package == "torch" or is_library_file(file or "<frozen>"))
 
 
 def place() -> str:
