@@ -26,6 +26,7 @@ from consim._state.replicas import Replicas
 from consim._state.snapshot import Containers, is_dense, same_bits
 from consim._torch import compat, torch_state
 from consim._torch.nested import tensor_of, tensors_in
+from consim._updates import schedule_units
 from consim._updates.optimizer_state import Archive
 from consim._updates.recipe import Recipe, groups_of, rate_of, scheduled
 from consim.context import Context, keyword
@@ -76,6 +77,7 @@ class Optimizer:
         kernels: How a GPU would run them: "loop", "foreach" or "fused".
         state_bytes: The size of a node's state.
         unknown: Notes on operators whose work is unknown.
+        unit_steps: The numbers of steps in an epoch and in a round, for the note on a schedule in the wrong unit.
         wait_for_buffers: Completes the rows of buffers that a device is still computing.
     """
 
@@ -87,6 +89,7 @@ class Optimizer:
         self._unscheduled: list[dict[str, Any]] = []
         self._rates: list[float] = []
         self._draws = False
+        self.unit_steps: list[int] = []
         self.wait_for_buffers: Callable[[], None] = lambda: None
         self._first_rates = self._rates_for(rate) if recipe.takes_rate else []  # by group, as node 0 starts
         if recipe.takes_rate and self._first_rates == self._rates_for(rate / 2):
@@ -106,11 +109,9 @@ class Optimizer:
                 context = keyword(recipe.scheduler, 1, value=Context(recipe.params))
                 self._schedule = scheduled(optimizers, functools.partial(recipe.scheduler, **context), steps)
         self._rates = self._schedule.get((0, "lr"), [rate_of(optimizers[0].param_groups[0])] * steps)
-        if max(self._rates[steps // 2 :]) < 1e-4 * max(self._rates):
-            self._findings.note(
-                "scheduler: the learning rate is almost 0 in the second half of the run; a scheduler advances in every "
-                "step, so convert its epochs to steps"
-            )
+        changing = [values for (_, key), values in sorted(self._schedule.items()) if key == "lr"]
+        if changing and (note := schedule_units.note_on(changing[0], self.unit_steps)):
+            self._findings.note(note)
         return self._rates
 
     def attach(self, replica: Replica, rows: Rows, seed: int) -> Own:

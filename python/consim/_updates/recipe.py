@@ -19,6 +19,7 @@ from consim._state.replica import Replica
 from consim._state.replicas import Replicas
 from consim._state.skeleton import is_meta, skeleton
 from consim._torch import torch_state
+from consim._updates.schedule_units import ADVICE
 from consim.context import Params, keyword
 
 _EXAMPLE = "lambda model: torch.optim.AdamW(model.parameters(), lr=3e-4)"
@@ -127,7 +128,12 @@ def scheduled(optimizers: Sequence[Any], make: Callable[[Any], Any], steps: int)
         schedulers = [_checked_scheduler(make(one), one) for one in optimizers]
         for step in range(steps):
             for scheduler in schedulers if step > 0 else ():
-                scheduler.step()
+                try:
+                    scheduler.step()
+                except (ValueError, LookupError, ArithmeticError) as error:  # as a schedule does past its end
+                    raise _engine.InputError(
+                        f"scheduler: step() raises {type(error).__name__} in step {step} of {steps} ({error}); {ADVICE}"
+                    ) from error
             for place, first in initial.items():
                 if place not in schedule and value_of(*place) != first:
                     schedule[place] = [first] * step
