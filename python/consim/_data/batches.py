@@ -11,9 +11,9 @@ import torch
 from torch import Tensor
 
 from consim import _engine
-from consim._data import collation
-from consim._data.node_data import PerNode, looks_per_node
-from consim._data.samples import Arrays, Columns, Items, Place, Samples, Selection, UserSamples
+from consim._data import collation, lists
+from consim._data.node_data import PerNode
+from consim._data.samples import Arrays, Columns, Place, Samples, Selection, UserSamples
 from consim._torch.nested import cloned
 
 _NO_IMAGES = "the inputs aren't images of channels × height × width"
@@ -90,12 +90,9 @@ class Data:
         for samples in self.sets.values():
             if isinstance(samples, PerNode):
                 samples.use_nodes(nodes)
-        if isinstance(self.train, Items) and self.partition is None and looks_per_node(self.train.dataset, nodes):
-            raise _engine.InputError(
-                f"train: found a list of {len(self.train)} groups of arrays, which would be read as {len(self.train)} "
-                f"samples; for a dataset per node, pass a list with one for each of the {nodes} nodes or clients; "
-                "if they are samples, assign them to the nodes with partition="
-            )
+        if self.partition is None:
+            lists.check_train(self.train, self.test, nodes)
+        lists.check_test(self.test, self.train)
         if self.partition is not None and len(self.partition) != nodes:
             raise _engine.InputError(
                 f"partition: has {len(self.partition)} entries for {nodes} nodes or clients; expected one for each "

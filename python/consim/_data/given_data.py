@@ -13,7 +13,7 @@ from torch.utils import data as torch_data
 
 from consim import _engine
 from consim._data import data_frames
-from consim._data.collation import is_pair, stacked
+from consim._data.collation import is_pair
 from consim._data.samples import Arrays, Columns, Items, Samples
 from consim._output import _notes
 
@@ -48,7 +48,7 @@ def samples_of(data: Any, argument: str, collate_fn: Any = None, needs_pairs: bo
     elif is_table:
         samples = _columns_of(data, argument)
     else:
-        samples = Items(data, argument, collate_fn, needs_pairs, torch_data.default_collate if is_loader else stacked)
+        samples = Items(data, argument, collate_fn, needs_pairs, is_loader)
     if len(samples) == 0:
         raise _engine.InputError(f"{argument}: has no samples; expected at least one")
     return samples
@@ -59,14 +59,14 @@ def is_per_node(data: Any, nodes: int = 0) -> bool:
 
     Pairs, dicts and lists may also be single samples. They are datasets if there is one for each of the `nodes`.
     Two arrays of the same length are inputs and targets."""
-    if isinstance(data, list) and 0 < len(data) == nodes and all(map(_has_samples, data)):
+    if isinstance(data, list) and 0 < len(data) == nodes and all(map(has_samples, data)):
         return not (nodes == 2 and all(hasattr(one, "shape") for one in data) and len(data[0]) == len(data[1]))
     if isinstance(data, (tuple, list)):
         return len(data) > 0 and all(_is_dataset(one) or isinstance(one, torch_data.DataLoader) for one in data)
     return callable(data) and not isinstance(data, type) and not hasattr(data, "__len__")
 
 
-def _has_samples(data: Any) -> bool:
+def has_samples(data: Any) -> bool:
     """Whether it has a length, which its parts share."""
     parts = data.values() if isinstance(data, Mapping) else data if isinstance(data, tuple) else [data]
     try:

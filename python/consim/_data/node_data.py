@@ -6,7 +6,7 @@ import collections
 import functools
 import threading
 import types
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Any
 
 import numpy
@@ -146,17 +146,6 @@ class PerNode(UserSamples):
         self._cached_bytes += self._cache[node][1]
         while self._cached_bytes > _CACHE_BYTES and len(self._cache) > 1:
             self._cached_bytes -= self._cache.popitem(last=False)[1][1]
-
-
-def looks_per_node(data: Any, nodes: int) -> bool:
-    """Whether a list of samples, such as [(x0, y0), (x1, y1)], was meant to hold the arrays of each node."""
-
-    def is_table(one: Any) -> bool:
-        parts = one.values() if isinstance(one, Mapping) else one if isinstance(one, (tuple, list)) else [one]
-        lengths = {tuple(getattr(part, "shape", ()))[:1] for part in parts}
-        return len(lengths) == 1 and lengths != {()}
-
-    return isinstance(data, (list, tuple)) and len(data) <= nodes and all(map(is_table, data))
 
 
 def _collate_alike(one: Any, other: Any) -> bool:

@@ -151,11 +151,11 @@ class UserSamples(Samples):
 class Items(UserSamples):
     """A map-style Dataset, whose transforms run each time a sample is read."""
 
-    def __init__(
-        self, dataset: Any, argument: str, collate_fn: Any, needs_pairs: bool, stack: Callable[[Any], Any]
-    ) -> None:
-        """`stack` forms the batches if there is no `collate_fn`."""
-        self.dataset, self.collate_fn, self._stack = dataset, collate_fn, stack
+    def __init__(self, dataset: Any, argument: str, collate_fn: Any, needs_pairs: bool, is_loader: bool) -> None:
+        """`is_loader` says whether the dataset came in a DataLoader."""
+        self.dataset, self.collate_fn = dataset, collate_fn
+        self._stack = torch_data.default_collate if is_loader else collation.stacked
+        self.is_plain_list = isinstance(dataset, (list, tuple)) and not is_loader  # its entries may be datasets
         self._argument, self._needs_pairs = argument, needs_pairs
         self.collate = None if collate_fn is None else self._collate
         targets = _targets_of(dataset)
@@ -178,9 +178,11 @@ class Items(UserSamples):
         try:
             return self._stack(items)
         except (TypeError, ValueError, RuntimeError, KeyError) as error:
+            is_list = self.is_plain_list and self._argument == "train"
             raise _engine.InputError(
                 f"{self._argument}: its samples can't be stacked into a batch ({str(error).splitlines()[0]}); expected "
                 "tensors, arrays or numbers, padded to the same shape, or else a collate_fn"
+                + ("; a list with the data of each client needs cluster.clients entries" if is_list else "")
             ) from None
 
     def read(self, indices: Tensor, place: Place | None = None) -> Any:
