@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import numbers
+import pathlib
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -100,6 +101,7 @@ def evaluate(
         runs.task_of(work)  # rejects the arguments that need a model
     path, notes = path_of(result), []
     with contextlib.ExitStack() as stack:
+        stack.enter_context(identity.as_stored([pathlib.Path(path)]))
         runners = runs.Runners(work, stack)
 
         def custom(params: dict[str, Any], clients: int, seed: int) -> tuple[Any, Any, int]:

@@ -357,6 +357,7 @@ def prepared(
     options = _engine.RunOptions(what["output"], **how)
     options.threads, options.device = work.workers, str(work.device)
     with contextlib.ExitStack() as kept:
+        kept.enter_context(identity.as_stored(identity.continued_by(options)))
         runners = Runners(work, kept)
         if work.program is not None:
             kept.callback(launched_function.reset, launched_function.set(Function(functools.partial(work.program))))
