@@ -40,6 +40,12 @@ void bind_rounds(nb::module_& module) {
             return std::pair(rounds.at(step).number, step - rounds.at(step).begin);
           },
           "step"_a, "Returns the step's round, and the number of that round's steps before it.")
+      .def(
+          "length",
+          [](const Rounds& rounds, std::int64_t step) {
+            return rounds.at(step).end - rounds.at(step).begin;
+          },
+          "step"_a, "Returns the number of steps in the step's round.")
       .def("first_round_of", first_round_of, "clients"_a,
            "Returns the first round of any of these ascending clients, and that client; or -1.");
 }

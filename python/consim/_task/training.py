@@ -197,7 +197,6 @@ class Training:
                 self._plan = runner.plan = self._choose_plan(settings)
         self.uses_kernels, self._reserved = self._plan.uses_kernels, 0
         if self.optimizer:
-            self.optimizer.unit_steps = [len(self.batches.train) // settings.nodes // settings.batch_size]
             self._reserved = choice.place_optimizer(self.optimizer, self.replicas.first, settings.nodes)
             for note in [] if runner.has_step_time else self.optimizer.unknown:
                 findings.note(note)
@@ -226,6 +225,9 @@ class Training:
 
     def use_rounds(self, rounds: _engine.Rounds) -> None:
         self._rounds = rounds
+        if self.optimizer:
+            epoch = len(self.batches.train) // self._settings.nodes // self._settings.batch_size
+            self.optimizer.check_unit([epoch, rounds.length(0)])
         if self._settings.keeps_last_batch:
             with self._runner.task.train.unopened():
                 trial.check_single_samples(self, rounds, self._settings.batch_size)

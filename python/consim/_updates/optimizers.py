@@ -77,7 +77,6 @@ class Optimizer:
         kernels: How a GPU would run them: "loop", "foreach" or "fused".
         state_bytes: The size of a node's state.
         unknown: Notes on operators whose work is unknown.
-        unit_steps: The numbers of steps in an epoch and in a round, for the note on a schedule in the wrong unit.
         wait_for_buffers: Completes the rows of buffers that a device is still computing.
     """
 
@@ -89,7 +88,6 @@ class Optimizer:
         self._unscheduled: list[dict[str, Any]] = []
         self._rates: list[float] = []
         self._draws = False
-        self.unit_steps: list[int] = []
         self.wait_for_buffers: Callable[[], None] = lambda: None
         self._first_rates = self._rates_for(rate) if recipe.takes_rate else []  # by group, as node 0 starts
         if recipe.takes_rate and self._first_rates == self._rates_for(rate / 2):
@@ -109,10 +107,13 @@ class Optimizer:
                 context = keyword(recipe.scheduler, 1, value=Context(recipe.params))
                 self._schedule = scheduled(optimizers, functools.partial(recipe.scheduler, **context), steps)
         self._rates = self._schedule.get((0, "lr"), [rate_of(optimizers[0].param_groups[0])] * steps)
-        changing = [values for (_, key), values in sorted(self._schedule.items()) if key == "lr"]
-        if changing and (note := schedule_units.note_on(changing[0], self.unit_steps)):
-            self._findings.note(note)
         return self._rates
+
+    def check_unit(self, units: list[int]) -> None:
+        """Notes a schedule in the wrong unit, given the steps of an epoch and of a round. Follows `learning_rates`."""
+        changing = [values for (_, key), values in sorted(self._schedule.items()) if key == "lr"]
+        if changing and (note := schedule_units.note_on(changing[0], units)):
+            self._findings.note(note)
 
     def attach(self, replica: Replica, rows: Rows, seed: int) -> Own:
         """Makes a new node's optimizers before its first step, since they may hook or freeze its layers."""
