@@ -224,18 +224,32 @@ class Nodes:
 
     def late_tensors(self, mean: bytes, nodes: int) -> list[tuple[str, list[int], numpy.ndarray]]:
         """Returns the changed entries of the state dict that the row lacks, such as a target network."""
+        return self._changed_tensors([mean], [mean, *map(self.attributes, range(nodes))]) if mean else []
+
+    def client_tensors(self, clients: list[bytes]) -> list[tuple[str, list[int], numpy.ndarray]]:
+        """Returns those entries for clients with these attributes, if any of them has changed them."""
+        return self._changed_tensors([one for one in clients if one], clients)
+
+    @contextlib.contextmanager
+    def _copy_with(self, attributes: bytes) -> Iterator[Replica]:
+        rows = Rows(_NO_ROW, self._replicas.initial_state, _NO_ROW, Choice(attributes=attributes))
+        with torch.inference_mode(False), (replica := self._replicas.copy(rows)).active():
+            yield replica
+
+    def _changed_tensors(self, changed: list[bytes], models: list[bytes]) -> list[tuple[str, list[int], numpy.ndarray]]:
         found: dict[str, tuple[Form, numpy.ndarray]] = {}
-        for i, attributes in enumerate([mean, *map(self.attributes, range(nodes))] if mean else []):
-            rows = Rows(_NO_ROW, self._replicas.initial_state, _NO_ROW, Choice(attributes=attributes))
-            with torch.inference_mode(False), (replica := self._replicas.copy(rows)).active():
-                for name, form in _late_forms(replica) if i == 0 else ():
-                    found[name] = form, numpy.full((1 + nodes, form.leaves[0].size), numpy.nan, numpy.float32)
+        for attributes in changed:
+            with self._copy_with(attributes) as replica:
+                for name, form in (one for one in _late_forms(replica) if one[0] not in found):
+                    found[name] = form, numpy.full((len(models), form.leaves[0].size), numpy.nan, numpy.float32)
+        for i, attributes in enumerate(models if found else []):
+            with self._copy_with(attributes) as replica:
                 for name, (form, values) in found.items():
                     if replica.parameters.is_view(value := replica.inside.named_tensors[name][0].get()):
                         replica.findings.note(_VIEW.format(name))
                     elif form.fits(value):
                         form.leaves[0].encode(value, values[i])
-                    else:
+                    elif attributes or i > 0:  # the first client is the initial model
                         replica.findings.note(f"model: {name} is stored as NaN for nodes on which its shape differs")
         first = self._replicas.first
         tensors = []

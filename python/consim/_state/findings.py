@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
+from consim._output.step_values import Names
 from consim._state.node_state import Form
 
 
@@ -23,6 +24,7 @@ class Findings:
     attribute_bytes: int = 0  # the size of what steps change besides the rows
     computes_loss: bool = False  # the model's outputs include its loss, as those of Hugging Face models do
     output_bytes: int = 0  # size of the model's outputs for one sample
+    value_names: Names = dataclasses.field(default_factory=Names)  # those that steps return or log
     notes: list[str] = dataclasses.field(default_factory=list)
     reported: int = 0  # the number of notes that the engine has taken
 

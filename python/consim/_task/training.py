@@ -116,7 +116,7 @@ class Runner:
         """Returns the notes so far, which the engine then reports."""
         notes = list(self.findings.notes)
         self.findings.reported = len(notes)
-        return notes
+        return notes + self.findings.value_names.notes()
 
     def replicas_for(self, loss: Loss) -> Replicas:
         if self.replicas is None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, SupportsFloat
 
+from consim._output import step_values
 from consim.launcher import context
 
 if TYPE_CHECKING:
@@ -13,22 +14,27 @@ if TYPE_CHECKING:
 
 
 def log(**values: SupportsFloat) -> None:
-    """Records numbers in the result of a launched program, at its current step. Does nothing outside the simulator.
+    """Records numbers in the result, at the current step. Does nothing outside the simulator.
 
-    The ranks' values of the same step and name are averaged.
+    In a launched program, the ranks' values of the same step and name are averaged. In `consim.run`, call it from the
+    step, the loss or the model: each name becomes a column of `Result.steps`, with the mean over the nodes, and a value
+    that can't be recorded causes a note.
 
     Args:
-        **values: Numbers or one-element tensors. Names such as `test_accuracy` (a fraction), `test_loss` and `epoch`
-            fill these columns of `Result.evaluations`, and other names, such as "val/loss" or "acc@1", add columns.
+        **values: Numbers or one-element tensors. In a launched program, names such as `test_accuracy` (a fraction),
+            `test_loss`, `epoch` and `round` fill these columns of `Result.evaluations`, and other names, such as
+            "val/loss" or "acc@1", add columns.
 
     Raises:
-        InputError: A value isn't a number, or a name is reserved.
+        InputError: In a launched program, a value isn't a number, or a name is reserved.
 
     Example:
         >>> consim.log(test_accuracy=0.93, tokens=4096)
     """
     if context.program is not None:
         context.program.steps("log").log(values)
+    else:
+        step_values.log(values)
 
 
 def declare(
