@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import errno
 import operator
 import os
 import pathlib
+import re
 import shutil
 import time
 import warnings
@@ -218,7 +220,8 @@ class Result:
 
         tables, columns = self._read(lambda file: _columns(file, name))
         if not columns:
-            raise KeyError(f"{name}: {self.path} has no such table; expected one of {', '.join(tables)}")
+            advice = '; for this one, set run.evaluate_clients = "all"' if name == "clients" else ""
+            raise KeyError(f"{name}: {self.path} has no such table; expected one of {', '.join(tables)}{advice}")
         return pandas.DataFrame(columns)
 
     def sampled_clients(self) -> pandas.DataFrame:
@@ -274,7 +277,10 @@ class Result:
 
     @property
     def steps(self) -> pandas.DataFrame:
-        """The table with one row per recorded step: loss, consensus distance, traffic and simulated time."""
+        """The table with one row per recorded step: loss, consensus distance, traffic and simulated time.
+
+        Each value that a custom model's steps return or pass to `consim.log` has a column too: its mean over the nodes.
+        """
         return self.table("steps")
 
     @property
@@ -297,23 +303,27 @@ class Result:
     def notes(self, notes: list[str]) -> None:  # programs may use this name for an attribute of their own
         vars(self)["notes"] = notes
 
-    def state_dict(self, node: int | None = None) -> dict[str, Tensor]:
-        """Returns the average of the nodes' final models, or the final model of one node, for `load_state_dict`.
+    def state_dict(self, node: int | None = None, *, client: int | None = None) -> dict[str, Tensor]:
+        """Returns the average of the nodes' final models, or that of one node or client, for `load_state_dict`.
 
         A file opened with `consim.open_result` holds only the tensors that training changes. Load them with
         `strict=False` if the model also has frozen parameters.
 
         Args:
             node: The number of a node, from 0. The run needs `output.models = "all"`.
+            client: The number of a client, from 0, which needs that key too. With client sampling, its personal model
+                is the averaged model with the client's private state (`cluster.client_state`), which has its initial
+                values if the client was never sampled. Otherwise it is the model of node `client`.
 
         Raises:
-            ValueError: The run hasn't ended yet, has no such node, or doesn't store the model (see `output.models`).
+            ValueError: The run hasn't ended yet, has no such node or client, or doesn't store the model (see
+                `output.models`).
         """
-        return state_dicts.of_model(self._stored_arrays(node), self._template)
+        return state_dicts.of_model(self._stored_arrays(node, client), self._template)
 
-    def loss_state_dict(self, node: int | None = None) -> dict[str, Tensor]:
+    def loss_state_dict(self, node: int | None = None, *, client: int | None = None) -> dict[str, Tensor]:
         """Like `state_dict`, for the parameters and buffers of a trained loss module, such as an ArcFace head."""
-        return state_dicts.of_loss(self._stored_arrays(node))
+        return state_dicts.of_loss(self._stored_arrays(node, client))
 
     def scenario_text(self) -> str:
         """Returns the run's scenario as TOML, with all defaults filled in."""
@@ -323,7 +333,24 @@ class Result:
         """Returns the shape of each tensor of the stored model, by name. Works before the run has ended."""
         return self._read(lambda file: {name: file["model"][name].shape for name in _arrays(file["model"])})
 
-    def _stored_arrays(self, node: int | None) -> dict[str, Any]:
+    def _personal_arrays(self, client: int) -> dict[str, Any]:
+        nodes, clients = self._read(_stored_nodes), self._read(_clients)
+        if nodes == 0:
+            raise ValueError(f'{self.path} has no models of single clients; set output.models = "all"')
+        if not 0 <= client < max(nodes, clients):
+            raise ValueError(f"client: found {client}; expected 0 to {max(nodes, clients) - 1}")
+        if clients <= nodes:
+            return self._stored_arrays(client)
+        averaged = self._stored_arrays(None)
+        if (private := self._read(lambda file: _private_arrays(file, client))) is None:
+            raise ValueError(f"{self.path} is from an earlier version, which stored no models of clients; run it again")
+        return state_dicts.personal(averaged, private)
+
+    def _stored_arrays(self, node: int | None, client: int | None = None) -> dict[str, Any]:
+        if client is not None:
+            if node is not None:
+                raise ValueError("found both node and client; expected at most one of them")
+            return self._personal_arrays(operator.index(client))
         if node is not None:
             node, nodes = operator.index(node), self._read(_stored_nodes)
             if nodes == 0:
@@ -346,7 +373,7 @@ class Result:
 
         Args:
             y: A column or metric; by default the test accuracy, or the test loss if there is no accuracy.
-            x: The column for the horizontal axis.
+            x: The column for the horizontal axis, such as "step", "epoch" or "round".
             ax: The axes to draw on; by default the current ones.
             **style: Arguments for `Axes.plot`, such as `label`.
 
@@ -366,10 +393,12 @@ class Result:
         column, x = (metric_names.column_of(name, table) for name in (column, x))
         if y is None and not table[column].notna().any():  # a launched script needn't evaluate
             column = "train_loss"
-        if column not in table or (not table[column].notna().any() and column in _engine.columns["steps"]):
+        if column not in table or (not table[column].notna().any() and column in self.steps):
             table = self.steps
         if column not in table:
             raise KeyError(f"{column}: no such column exists; use one of {', '.join([*self.evaluations, *table])}")
+        if x == "round" and not (x in table and table[x].notna().any()):
+            raise KeyError(f"round: {self.path} doesn't count rounds; use step or simulated_time")
         ax = ax or matplotlib.pyplot.gca()
         seen = table[table[column].notna()]
         ax.plot(seen[x], seen[column], **_distinct_style(len(ax.lines), style))
@@ -417,14 +446,29 @@ def _columns(file: h5py.File, name: str) -> tuple[list[str], dict[str, Any]]:
         return tables, {}
     table, rows = file[name], _whole_rows(file[name])
     columns = {key: table[key][:rows] for key in _engine.columns[name] if key in table}
+    if name == "steps" and "step_values" in file:
+        columns = {**columns, **_step_values(file["step_values"], columns["step"]), **columns}
+    if name == "clients" and "local_test" in columns:
+        columns.update(zip((f"local_test_{one}" for one in _metrics(file)), columns.pop("local_test").T))
     if name == "evaluations" and "metrics" in file:  # they are written first
-        values = {key: file["metrics"][key][:rows].T for key in metric_names.COLUMNS}
+        values = {key: file["metrics"][key][:rows].T for key in metric_names.COLUMNS if key in file["metrics"]}
         forms = metric_names.LOGGED if b"\n[script]\n" in file["scenario"][()] else metric_names.COLUMNS
         own = metric_names.columns(_metrics(file), values, forms)
         columns.update(own)
         if forms is metric_names.LOGGED:
             columns.update({key: own[one] for key, one in metric_names.aliases(own).items() if key not in columns})
     return tables, columns
+
+
+def _step_values(table: h5py.Group, steps: numpy.ndarray) -> dict[str, numpy.ndarray]:
+    """Returns a column for each name, with NaN in the steps that haven't reported it."""
+    rows = _whole_rows(table)
+    at, names, values = (table[key][:rows] for key in ("step", "name", "value"))
+    is_written = numpy.isin(at, steps)  # values are written before the row of their step
+    columns: dict[bytes, numpy.ndarray] = collections.defaultdict(lambda: numpy.full(len(steps), numpy.nan))
+    for row, name, value in zip(numpy.searchsorted(steps, at[is_written]), names[is_written], values[is_written]):
+        columns[name][row] = value
+    return {name.decode(): column for name, column in columns.items()}
 
 
 def _notes(file: h5py.File) -> list[str]:
@@ -452,6 +496,21 @@ def _model(file: h5py.File, node: int | None) -> tuple[int | None, dict[str, Any
     return int(file["model"].attrs["step"]), {
         name: numpy.asarray(group[name][index]) for name in _arrays(file["model"])
     }
+
+
+def _clients(file: h5py.File) -> int:
+    """Returns `cluster.clients`, or 0 if it isn't set."""
+    found = re.search(rb"^\[cluster\]\n(?:[^[\n].*\n)*?clients = (\d+)", file["scenario"][()], re.MULTILINE)
+    return int(file["client_models"].attrs["clients"] if "client_models" in file else found[1] if found else 0)
+
+
+def _private_arrays(file: h5py.File, client: int) -> dict[str, Any] | None:
+    """Returns None for the file of an earlier version. The first row is that of the clients that haven't trained."""
+    if "client_models" not in file:
+        return None
+    group = file["client_models"]
+    row = int((group["(client)"][:] == client).argmax()) if "(client)" in group else 0
+    return {name: numpy.asarray(group[name][row]) for name in _arrays(group)}
 
 
 def _stored_nodes(file: h5py.File) -> int:

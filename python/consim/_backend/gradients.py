@@ -20,7 +20,7 @@ from consim._gradients.worker import Worker
 from consim._state.replica import Choice, Rows
 from consim._torch.compat import OutOfMemory
 
-Effects = tuple[list[int], Optional[numpy.ndarray]]  # the fields `idle` and `change` of worker.Outcome
+Effects = tuple[list[int], Optional[numpy.ndarray], dict[str, float]]  # `idle`, `change` and `values` of worker.Outcome
 
 
 class _Job(NamedTuple):
@@ -81,7 +81,9 @@ class Gradients:
             self._unread.update(job.node for job in present.values())
             self._results.add(step.states, functools.partial(self._store_states, present))
         scalars = self._finish(jobs, x, step.losses, step.gradients, step.idle, max_norm).unbind()
-        return {job.node: (scalars[position], (step.idle, None)) for position, job in present.items()}
+        return {
+            job.node: (scalars[position], (step.idle, None, step.values[position])) for position, job in present.items()
+        }
 
     def _has_only_rows(self, job: _Job) -> bool:
         nodes = self._worker.nodes
@@ -100,11 +102,11 @@ class Gradients:
         g = torch.empty_like(x)
         arrays = (x.numpy(), job.state, g.numpy()) if x.device.type == "cpu" else (x, job.state, g)
         rows = *arrays, Choice(job.node, is_own=True)
-        loss, idle, change = self._worker.gradient(rows, job.seed, job.samples, job.place, len(job.samples))
+        loss, idle, change, values = self._worker.gradient(rows, job.seed, job.samples, job.place, len(job.samples))
         if change is not None and job.decay != 0:
             x = x + torch.from_numpy(change).to(x.device)
         losses = upload(torch.from_numpy(numpy.array([loss])), x.device)
-        return self._finish([job], x[None], losses, g[None], idle, max_norm)[0], (idle, change)
+        return self._finish([job], x[None], losses, g[None], idle, max_norm)[0], (idle, change, values)
 
     def _finish(
         self, jobs: list[_Job], x: Tensor, losses: Tensor, g: Tensor, idle: list[int], max_norm: float

@@ -16,6 +16,7 @@ from torch import Tensor
 
 from consim._backend.device import upload
 from consim._gradients.worker import Worker
+from consim._output import step_values
 from consim._state.snapshot import Containers
 from consim._torch.compat import version_of
 from consim._torch.nested import each, tensors_in
@@ -31,6 +32,7 @@ class Step(NamedTuple):
     gradients: Tensor
     states: Tensor | None
     idle: list[int]  # the parameters without a gradient
+    values: list[dict[str, float]]  # what each node's step has reported
 
 
 class Vectorized:
@@ -92,13 +94,16 @@ class Vectorized:
         ]
         data = [upload(torch.stack(same), x.device) for same in zip(*batches)]
         with without_fallback_warning():
-            losses, buffers = torch.vmap(self._forward)(leaves, self._uploaded(states, x.device), data)  # type: ignore[attr-defined]
+            losses, buffers, reported = torch.vmap(self._forward)(leaves, self._uploaded(states, x.device), data)  # type: ignore[attr-defined]
         if [part._version for part in parts] != versions:
             raise Unsupported("the forward pass changes parameters")
         found = torch.autograd.grad(losses.sum(), leaves, allow_unused=True)
         gradients = [torch.zeros_like(part) if one is None else one for one, part in zip(found, parts)]
         idle = [index for index, one in enumerate(found) if one is None]
-        return Step(losses.detach(), self._joined(gradients), self._joined(buffers) if states.size else None, idle)
+        means = {name: sum(one.cpu().double() for one in same) / len(same) for name, same in reported.items()}
+        values = [{name: float(mean[i]) for name, mean in means.items()} for i in range(self.nodes)]
+        final = self._joined(buffers) if states.size else None
+        return Step(losses.detach(), self._joined(gradients), final, idle, values)
 
     def _joined(self, tensors: Sequence[Tensor]) -> Tensor:
         return torch.cat([_shaped(one, (self.nodes, one.numel() // self.nodes)) for one in tensors], 1).detach()
@@ -114,19 +119,21 @@ class Vectorized:
 
     def _forward(
         self, parameters: list[Tensor], buffers: list[Tensor], data: list[Tensor]
-    ) -> tuple[Tensor, list[Tensor]]:
+    ) -> tuple[Tensor, list[Tensor], dict[str, list[Tensor]]]:
         objective, tensors = self._worker.objective(self._replica), iter(data)
         inputs, targets = objective.pair(each(self._example, lambda _: next(tensors)))
         for parameter, original in zip(parameters, self._parameters):
             vars(parameter).update(vars(original), _is_param=True)  # for isinstance(…, nn.Parameter)
         self._install([*parameters, *buffers, *self._counters])
-        with AsOneNode() as mode, self._worker.precision.forward():
+        values = self._worker.new_values()
+        with AsOneNode() as mode, self._worker.precision.forward(), step_values.receiving(values):
             loss = objective.loss(objective.outputs(inputs), targets)
         if mode.error is not None:
             raise mode.error
         final = [slots[0][0][slots[0][1]] for slots in self._slots[len(parameters) :][: len(buffers)]]
         self._install(self._originals)
-        return loss.reshape(()), final
+        reported = {name: [_as_tensor(one) for one in same] for name, same in values.reported.items()}
+        return loss.reshape(()), final, reported
 
     def _install(self, tensors: list[Tensor]) -> None:
         for slots, tensor in zip(self._slots, tensors):
@@ -143,6 +150,10 @@ def _form(batch: Any) -> Any:
     if isinstance(batch, Mapping):
         return [(key, _form(part)) for key, part in batch.items()]
     return None if batch is None else object()
+
+
+def _as_tensor(value: Tensor | float) -> Tensor:
+    return value if isinstance(value, Tensor) else torch.tensor(value, dtype=torch.float64)
 
 
 def _shaped(tensor: Tensor, shape: tuple[int, ...]) -> Tensor:

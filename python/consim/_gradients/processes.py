@@ -31,6 +31,7 @@ import numpy
 import torch
 
 from consim._gradients.worker import Worker, keep_averaged
+from consim._output import step_values
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
 from consim._torch import torch_state
@@ -210,10 +211,11 @@ class Process:
                 self._rows[i][:] = first[i]
             with contextlib.suppress(OSError):  # _receive reports why the process is gone
                 self._connection.send((method, has_rows, first.choice if has_rows else first, others))
-            answer, error, notes, unread = _receive(self._process, self._connection)
+            answer, error, notes, unread, names = _receive(self._process, self._connection)
             for i in _WRITTEN.get(method, ()) if error is None else ():
                 first[i][:] = self._rows[i]
         self._common.params.unread &= unread
+        self._common.findings.value_names.seen.update(names)
         for note in notes:
             self._common.findings.note(note)
         if error is not None:
@@ -240,6 +242,7 @@ def _stop_own(parent: int, process: BaseProcess, connection: Connection) -> None
 def _serve(connection: Connection, training: Training, rows: Rows) -> None:
     """Serves calls until the pipe is closed, which also happens if the parent dies."""
     _detach_files()
+    step_values.is_worker_process = True
     training.replicas.common.turn = contextlib.nullcontext()
     if training.threads_per_gradient == 1:
         _answer_calls(training, connection, rows)
@@ -252,6 +255,7 @@ def _serve(connection: Connection, training: Training, rows: Rows) -> None:
 
 def _answer_calls(training: Training, connection: Connection, rows: Rows) -> None:
     worker, notes = training.make_local_worker(), training.replicas.findings.notes
+    names = training.replicas.findings.value_names.seen
     while True:
         try:
             method, has_rows, first, others = connection.recv()
@@ -263,7 +267,7 @@ def _answer_calls(training: Training, connection: Connection, rows: Rows) -> Non
         except Exception as error:
             reply = (None, _as_sent(error))
         with contextlib.suppress(OSError):  # the parent has exited
-            connection.send((*reply, notes[known:], training.replicas.common.params.unread))
+            connection.send((*reply, notes[known:], training.replicas.common.params.unread, names))
 
 
 def _detach_files() -> None:

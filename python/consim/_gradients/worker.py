@@ -23,6 +23,7 @@ from consim._loss import micro_batches, scoring
 from consim._loss.criteria import Observer
 from consim._loss.custom_metrics import Meter
 from consim._loss.objectives import Objective, output_bytes
+from consim._output import step_values
 from consim._state.replica import Choice, Replica, Rows
 from consim._state.replicas import Replicas
 from consim._state.snapshot import same_bits
@@ -33,6 +34,8 @@ from consim.networks import Arranged
 
 Value = TypeVar("Value")
 
+_FRACTIONS = 2**30  # the engine counts terms in integers, so a declared denominator is given in these fractions of 1
+
 
 class Outcome(NamedTuple):
     """The results of a training step besides the gradient."""
@@ -40,6 +43,7 @@ class Outcome(NamedTuple):
     loss: float
     idle: list[int]  # the parameters without a gradient
     change: numpy.ndarray | None  # what the forward pass added to the parameters
+    values: dict[str, float]  # what the step has reported
     state: numpy.ndarray
 
 
@@ -78,21 +82,23 @@ class Worker:
         self._evaluation: Callable[[], Any] = self.precision.forward if has_encoder else self._forward
         self._evaluates_with_gradients = self._observes_model = False
         self._needs_plain_kernels: set[str] = set()  # the names of the derivatives that do
+        self._declares: dict[str, bool] = {}  # whether the step has returned a denominator, in training and otherwise
 
     def gradient(
         self, arrays: Any, seed: int, samples: numpy.ndarray, place: Place, wanted: int
-    ) -> tuple[float, list[int], numpy.ndarray | None]:
+    ) -> tuple[float, list[int], numpy.ndarray | None, dict[str, float]]:
         """Computes the gradient of the mean loss over the first `wanted` samples of a mini-batch.
 
         Returns:
-            The loss, the indices of the parameters without a gradient, and the forward pass's change to the parameters.
+            The loss, the indices of the parameters without a gradient, the forward pass's change to the parameters,
+            and the values that the step has reported.
         """
         node, _, _, is_own, attributes = arrays[3]
         rows = Rows(arrays[0], arrays[1], arrays[2], Choice(max(node, 0), *place, is_own, attributes))
         if self.mlp is not None and wanted == len(samples) and self.has_only_rows(rows, seed):
             loss = self.mlp.gradient(rows, *self.read(seed, samples, place))
             if loss is not None:
-                return loss, [], None
+                return loss, [], None, {}
 
         def step(replica: Replica, scale: float) -> Outcome:
             outcome = self.train_step(replica, rows, self._batches.training(samples, place), wanted, scale)
@@ -105,7 +111,7 @@ class Worker:
         else:
             outcome = self._scaled(rows, lambda scale: self._on_copy(rows, seed, lambda one: step(one, scale)))
         rows.state[:] = outcome.state
-        return outcome[:3]
+        return outcome[:4]
 
     def has_only_rows(self, rows: Rows, seed: int) -> bool:
         """Whether the chosen model equals a new replica with these rows, as the fast paths require."""
@@ -251,7 +257,9 @@ class Worker:
 
         def measure(part: Batch, seed: int) -> tuple[float, float, Any]:
             def use(replica: Replica, found: scoring.Forward) -> tuple[float, float, Any]:
-                terms = part is batch or micro_batches.terms_of(found.loss, found.criteria, found.targets, part.size)
+                terms = part is batch or micro_batches.terms_of(
+                    found.loss, found.criteria, found.targets, part.size, found.denominator
+                )
                 return *self._loss_and_norm(self.objective(replica), found), terms
 
             return self._evaluated(rows, seed, lambda: part, use, with_gradients=part is not batch)
@@ -282,12 +290,17 @@ class Worker:
         """Writes the gradient, times `scale`, to `rows.out`. The loss is that of the first `wanted` samples."""
         parameters = replica.parameters
         x = tensor_of(rows.parameters).to(self._device)
-        with replica.loaded(rows._replace(parameters=x)):
+        values = self.new_values()
+        with replica.loaded(rows._replace(parameters=x)), step_values.receiving(values):
             with parameters.gradient_in(rows.out) if self.replicas.moves_gradients else contextlib.nullcontext():
-                loss = self._backward(replica, batch, wanted, scale)
+                loss = self._backward(replica, batch, wanted, scale, values)
             is_same = same_bits(parameters.values(), x)
             change = None if is_same else (parameters.values() - x).cpu().numpy()
-            return Outcome(loss, parameters.take_gradient(rows.out), change, replica.state.current(rows.state))
+            idle = parameters.take_gradient(rows.out)
+            return Outcome(loss, idle, change, values.means(), replica.state.current(rows.state))
+
+    def new_values(self) -> step_values.Values:
+        return step_values.Values(self._findings.value_names, self._findings.note)
 
     def _own_step(self, nodes: LocalNodes, rows: Rows, seed: int, step: Callable[[Replica, float], Outcome]) -> Outcome:
         """A step that has to be repeated, with a seed or a smaller loss scale, gets a replica in the earlier state."""
@@ -312,21 +325,30 @@ class Worker:
                 break
         return outcome
 
-    def _backward(self, replica: Replica, batch: Batch, wanted: int, scale: float) -> float:
+    def _backward(self, replica: Replica, batch: Batch, wanted: int, scale: float, values: step_values.Values) -> float:
         if self._micro_batch_size is not None:
-            return self._accumulate(replica, batch, wanted, scale, self._micro_batch_size)
+            return self._accumulate(replica, batch, wanted, scale, values)
         objective = self.objective(replica)
         pair = self._pair(objective, batch)
         with self._forward():
             loss = objective.checked(objective.loss(*self._outputs_of_first(objective, pair, batch, wanted)))
         self.replicas.guards.check_leaves(replica, loss)
+        values.end_forward()
         (loss if scale == 1 else scale * loss).backward()
         return float(loss.detach())
 
-    def _accumulate(self, replica: Replica, batch: Batch, wanted: int, scale: float, size: int) -> float:
+    def _accumulate(
+        self, replica: Replica, batch: Batch, wanted: int, scale: float, values: step_values.Values
+    ) -> float:
+        size = self._micro_batch_size or batch.size
         mean, computed_loss = micro_batches.Mean(wanted), self._findings.computes_loss
         for first, part in zip(range(0, wanted, size), batch.split(size)):
-            self._add_micro_batch(replica, mean, part, min(part.size, wanted - first), scale)
+            loss, terms = self._micro_batch_loss(replica, part, min(part.size, wanted - first))
+            values.end_forward()
+            if weight := mean.add(float(loss.detach()), terms):
+                (scale * weight * loss).backward()
+            values.end_micro_batch(terms.weight)
+            del loss  # a graph without a backward pass still holds its activations
         for parameter in replica.parameters.tensors:
             if parameter.grad is not None and mean.correction != 1:
                 parameter.grad.mul_(mean.correction)
@@ -335,7 +357,8 @@ class Worker:
             self._findings.note(micro_batches.INEXACT)
         return mean.loss
 
-    def _add_micro_batch(self, replica: Replica, mean: Any, batch: Batch, wanted: int, scale: float) -> None:
+    def _micro_batch_loss(self, replica: Replica, batch: Batch, wanted: int) -> tuple[Tensor, micro_batches.Terms]:
+        """Keeps no reference to the logits, so that the backward pass frees them as it goes."""
         objective = self.objective(replica)
         in_model, in_loss, pair = Observer(), Observer(), self._pair(objective, batch)
         with self._forward():
@@ -346,10 +369,12 @@ class Worker:
         self.replicas.guards.check_leaves(replica, objective.checked(loss))
         if not in_loss.criteria and any(one.dim() == 0 for one in tensors_in(outputs)):
             self._findings.computes_loss = True  # found in a trial step
-        terms = micro_batches.terms_of(loss, in_loss.criteria or in_model.criteria, targets, wanted)
-        del outputs, in_model, in_loss  # the backward pass frees the logits as it goes
-        if weight := mean.add(float(loss.detach()), terms):
-            (scale * weight * loss).backward()
+        self._check_declared("training", declared := objective.denominator(outputs))
+        return loss, micro_batches.terms_of(loss, in_loss.criteria or in_model.criteria, targets, wanted, declared)
+
+    def _check_declared(self, mode: str, denominator: float | None) -> None:
+        if self._declares.setdefault(mode, denominator is not None) != (denominator is not None):
+            self._findings.note(micro_batches.SOMETIMES_DECLARED)
 
     def _outputs_of_first(self, objective: Objective, pair: Any, batch: Batch, wanted: int) -> tuple[Any, Any]:
         """Returns outputs and targets. Batch statistics stay those of the whole batch, if the outputs can be split."""
@@ -376,13 +401,15 @@ class Worker:
         is_plain: bool = False,
     ) -> Value:
         """Calls `use` with a forward pass in evaluation mode. `is_plain` turns off fused kernels."""
+        names = self._findings.value_names
 
         def work(replica: Replica) -> list[Value]:
             objective, collated = self.objective(replica), to_device(batch().collated(), self._device)
             modes = torch_state.plain_kernels() if is_plain else contextlib.nullcontext()
             with replica.loaded(rows), torch.set_grad_enabled(with_gradients), modes:
-                with objective.evaluating(), self._evaluation():
+                with objective.evaluating(), self._evaluation(), step_values.receiving(names.in_evaluation):
                     found = scoring.Scorer(objective, self._observes_model).forward(collated)
+                self._check_declared("evaluation", found and found.denominator)
                 results = [] if found is None else [use(replica, found)]
                 del found  # its graph views the parameters
             return results
@@ -393,11 +420,14 @@ class Worker:
 
     def _of_summed_loss(self, rows: Rows, seed: int, samples: numpy.ndarray, backward: Callable[..., Any]) -> int:
         def differentiate(replica: Replica, found: scoring.Forward) -> int:
-            count = scoring.weight_of(found, len(samples))
+            count = scoring.weight_of(found, len(samples)) if found.denominator is None else found.denominator
             if count > 0:
                 backward(replica, count * found.loss)
             replica.parameters.take_gradient(rows.out)
-            return count
+            if found.denominator is None:
+                return int(count)
+            rows.out[:] *= _FRACTIONS
+            return round(count * _FRACTIONS)
 
         batch = functools.partial(self._batches.plain, samples)
         if backward.__name__ not in self._needs_plain_kernels:
@@ -409,7 +439,7 @@ class Worker:
 
     @contextlib.contextmanager
     def copy(self, rows: Rows) -> Iterator[Replica]:
-        with self.precision.step(), self.replicas.temporary(rows) as replica:
+        with self.precision.step(), self.replicas.temporary(rows) as replica, step_values.receiving(step_values.ignore):
             yield replica
 
     def _on_copy(self, rows: Rows, seed: int, work: Callable[[Replica], Value]) -> Value:

@@ -2,7 +2,8 @@
 
 If the loss L_k of micro-batch k is a mean over d_k terms, the mini-batch's loss is Σ d_k L_k / Σ d_k. Usually d_k is
 the number of samples. If the loss consists of one cross_entropy or nll_loss, it is their own denominator, which leaves
-out `ignore_index` and sums class weights. Evaluations combine their batches in the same way (scoring.py)."""
+out `ignore_index` and sums class weights. A step may also declare d_k as its "denominator". Evaluations combine their
+batches in the same way (scoring.py)."""
 
 from __future__ import annotations
 
@@ -18,7 +19,12 @@ from consim._loss.criteria import Criterion, of_targets
 INEXACT = (
     "workload.micro_batch_size: the weighted losses of the micro-batches don't add up to the loss of the whole batch, "
     "so the key changes the gradient; this happens if the loss is a sum, compares samples, weights its terms, or "
-    "adds other terms to a cross-entropy with `ignore_index` or class weights"
+    "adds other terms to a cross-entropy with `ignore_index` or class weights; a step= can return the number of "
+    'terms of its loss as "denominator"'
+)
+SOMETIMES_DECLARED = (
+    'step: it returns a "denominator" for only some batches, so the others may get the wrong weight; return one for '
+    "all, and 0 for a batch without terms"
 )
 
 
@@ -31,8 +37,10 @@ class Terms(NamedTuple):
     divisor: str = ""  # what divides a summed cross-entropy: "targets", "size", or "unknown" without targets
 
 
-def terms_of(loss: Tensor, criteria: Sequence[Criterion], targets: Any, samples: int) -> Terms:
-    """Returns d_k, given the criteria that were called for the loss."""
+def terms_of(loss: Tensor, criteria: Sequence[Criterion], targets: Any, samples: int, declared: float | None) -> Terms:
+    """Returns d_k, given the criteria that were called for the loss, and the step's own denominator, if any."""
+    if declared is not None:
+        return Terms(samples, declared, declared)
     heads = criteria if len(criteria) == 1 else of_targets(criteria, loss, targets)
     if not heads or not heads[0].has_labels:
         return Terms(samples, samples)

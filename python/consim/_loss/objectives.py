@@ -5,6 +5,8 @@ from __future__ import annotations
 import contextlib
 import functools
 import inspect
+import math
+import numbers
 import types
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -13,10 +15,16 @@ from torch import Tensor, nn
 
 from consim import _engine
 from consim._data import collation
+from consim._output import step_values
 from consim._state import reach
 from consim._state.replica import Replica
 from consim._torch.nested import as_containers, tensors_in
 from consim.context import keyword
+
+_DENOMINATOR = (
+    'step: its "denominator" is {}; expected the number by which it has divided the loss, such as the number of '
+    "tokens, which is finite and at least 0"
+)
 
 
 class Objective:
@@ -40,6 +48,10 @@ class Objective:
 
     def loss(self, outputs: Any, targets: Any) -> Any:
         return self._function(outputs, targets)
+
+    def denominator(self, outputs: Any) -> float | None:
+        """Returns the number of terms that the loss is a mean of, if the step has declared it."""
+        return None
 
     def prediction(self, outputs: Any, targets: Any) -> tuple[Any, Any]:
         """Returns the arguments of a custom metric."""
@@ -77,7 +89,20 @@ class StepObjective(Objective):
                 f"step: it returned {subject}; expected the batch's mean loss as a scalar tensor, or a dict that "
                 'has it under "loss"'
             )
-        return {"loss": loss.reshape(()), **{name: _part(found, name, None) for name in ("logits", "targets")}}
+        parts = {name: _part(found, name, None) for name in ("logits", "targets", "denominator")}
+        given = parts["denominator"]
+        if not (given is None or isinstance(given, numbers.Real) or (isinstance(given, Tensor) and given.numel() == 1)):
+            raise _engine.InputError(_DENOMINATOR.format(_kind(given)))
+        step_values.report_returned(found)
+        return {"loss": loss.reshape(()), **parts}
+
+    def denominator(self, outputs: Any) -> float | None:
+        if (given := outputs["denominator"]) is None:
+            return None
+        value = float(given.detach() if isinstance(given, Tensor) else given)
+        if not 0 <= value < math.inf and outputs["loss"].isfinite():  # otherwise the run has diverged
+            raise _engine.InputError(_DENOMINATOR.format(value))
+        return value if 0 <= value < math.inf else 1.0
 
     def loss(self, outputs: Any, targets: Any) -> Any:
         return outputs["loss"]

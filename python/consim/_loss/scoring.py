@@ -58,6 +58,7 @@ class Forward(NamedTuple):
     outputs: Any
     loss: Tensor
     criteria: list[Criterion]
+    denominator: float | None = None  # if the step has declared it
 
 
 class _Answers(NamedTuple):
@@ -82,10 +83,11 @@ class Scorer:
             outputs = self._objective.outputs(own)
         with in_loss:
             loss = self._loss(outputs, targets)
+        declared = self._objective.denominator(outputs)
         if in_loss.criteria or not any(one.dim() == 0 for one in tensors_in(outputs)):
-            return Forward(inputs, targets, outputs, loss, in_loss.criteria)
+            return Forward(inputs, targets, outputs, loss, in_loss.criteria, declared)
         if self._observes_model:
-            return Forward(inputs, targets, outputs, loss, in_model.criteria)
+            return Forward(inputs, targets, outputs, loss, in_model.criteria, declared)
         return None
 
     def _again(self, found: Forward) -> Callable[[], Tensor]:
@@ -101,7 +103,7 @@ class Scorer:
 
     def score(self, samples: int, found: Forward) -> Score:
         """Scores what `forward` has found."""
-        inputs, targets, outputs, loss, criteria = found
+        inputs, targets, outputs, loss, criteria, weight = found
         heads = of_targets(criteria, loss, targets)
         main = self._main(heads, found)
         if main is not None:
@@ -109,7 +111,8 @@ class Scorer:
         else:
             answers = None if heads else self._probe_outputs(outputs, targets)
         count = samples if answers is None else int(answers.counted.sum())
-        weight = heads[0].denominator(loss, samples, count) if heads else count
+        if weight is None:
+            weight = heads[0].denominator(loss, samples, count) if heads else count
         total = weight * float(loss.detach()) if weight > 0 else 0.0
         if answers is None:
             return Score(total, weight, math.nan, math.nan, count, math.nan)

@@ -27,6 +27,11 @@ def warn(text: str) -> None:
         raise errors.pop()
 
 
+def is_open() -> bool:
+    """Returns whether this thread is in a run."""
+    return _current.get() is not None
+
+
 def mention(text: str) -> None:
     """Reports a remark that the result doesn't store."""
     current = _current.get()

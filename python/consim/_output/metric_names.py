@@ -14,6 +14,7 @@ from consim import _engine
 
 # The columns of /metrics, and their names in `Result.evaluations`.
 COLUMNS = {"test": "test_{}", **{f"local_test_{how}": f"local_test_{{}}_{how}" for how in ("mean", "min", "max")}}
+COLUMNS["local_test_weighted"] = "local_test_{}_weighted"
 LOGGED = {"test": "{}", "local_test_min": "{}_min", "local_test_max": "{}_max"}  # for the values of `consim.log`
 MAX_LENGTH = 250
 _TOTALS = ("steps_done", "simulated_seconds", "host_seconds", "seed")
@@ -62,6 +63,7 @@ def check(name: Any) -> None:
 
 def columns(names: Sequence[str], values: Mapping[str, Any], forms: Mapping[str, str] = COLUMNS) -> dict[str, Any]:
     """Gives each metric its own columns. `values[column][k]` belongs to the k-th metric."""
+    forms = {key: form for key, form in forms.items() if key in values}  # earlier versions stored fewer
     found = {form.format(name): values[key][k] for k, name in enumerate(names) for key, form in forms.items()}
     return {**found, **{forms["test"].format(name): values["test"][k] for k, name in enumerate(names)}}
 

@@ -50,6 +50,12 @@ def of_model(arrays: Mapping[str, Any], template: Template | None) -> dict[str, 
     }
 
 
+def personal(averaged: Mapping[str, Any], private: Mapping[str, Any]) -> dict[str, Any]:
+    """The arrays of a client's model. An array under a typed name is NaN while the tensor has its initial form."""
+    unset = {name for name, array in private.items() if ATTRIBUTE in name and array.size and numpy.isnan(array).all()}
+    return {name: array for name, array in {**averaged, **private}.items() if name not in unset}
+
+
 def of_loss(arrays: Mapping[str, Any]) -> dict[str, Any]:
     """The stored entries of the loss module's state dict."""
     return _tensors({name[len(LOSS) + 1 :]: array for name, array in arrays.items() if name.startswith(LOSS)})

@@ -90,6 +90,7 @@ void require_saved() {
 BOOST_AUTO_TEST_CASE(the_documentation_has_the_tables_of_the_schema) {
   Page page;
   page.put_columns<StepRow>();
+  page.put_columns<StepValueRow>();
   page.put_columns<EvaluationRow>();
   page.put_columns<PhaseRow>();
   page.put_columns<NodeRow>();
