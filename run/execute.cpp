@@ -92,16 +92,18 @@ class Run::Session final {
                   {.output = run.options_.output, .phases = run.options_.keep_phases}),
         outputs_(run.scenario_, branches_, clock_,
                  {watcher, [this] { return is_pause_due(); }, [this] { engine_.request_pause(); }}),
-        recorder_({.plan = parts_.plan,
-                   .steps_per_epoch = parts_.machine.steps_per_epoch,
-                   .checkpoint_every = parts_.checkpoint_every,
-                   .branch_at = branches_.steps(),
-                   .phases = recorded_phases(parts_),
-                   .nodes = parts_.machine.cluster.nodes,
-                   .stop_when = run.scenario_.run.stop_when,
-                   .metrics = swarm_ ? parts_.machine.learner->metric_names()
-                                     : std::vector<std::string>()},
-                  swarm_.get(), outputs_),
+        recorder_(
+            {.plan = parts_.plan,
+             .steps_per_epoch = parts_.machine.steps_per_epoch,
+             .checkpoint_every = parts_.checkpoint_every,
+             .branch_at = branches_.steps(),
+             .phases = recorded_phases(parts_),
+             .nodes = parts_.machine.cluster.nodes,
+             .stop_when = run.scenario_.run.stop_when,
+             .metrics =
+                 swarm_ ? parts_.machine.learner->metric_names() : std::vector<std::string>(),
+             .rounds = [this](std::int64_t steps) { return parts_.rounds->completed(steps); }},
+            swarm_.get(), outputs_),
         tracer_(run.scenario_.output.trace
                     ? std::make_unique<record::Tracer>(parts_.machine.cluster, outputs_)
                     : nullptr),
