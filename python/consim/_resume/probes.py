@@ -21,6 +21,7 @@ from consim._fingerprint.description import TOLERANCE, Description, describe, is
 from consim._fingerprint.evidence import NOTHING, Signal, Sketch, of_arrays
 from consim._fingerprint.source import short_hash
 from consim._loss.objectives import Objective
+from consim._output import step_values
 from consim._state import reach
 from consim._state.findings import Findings
 from consim._state.replica import Choice, Replica, Rows
@@ -109,6 +110,7 @@ def behavior(task: Task) -> dict[str, Signal]:
     with contextlib.ExitStack() as modes:
         modes.enter_context(torch.inference_mode(False))
         modes.enter_context(torch.autocast("cpu", enabled=False))
+        modes.enter_context(step_values.receiving(step_values.ignore))
         for name, samples in task.data.sets.items():
             with contextlib.suppress(Exception):  # the run reports it
                 if isinstance(samples, UserSamples) and _is_repeatable(samples):
