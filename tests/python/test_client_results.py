@@ -109,7 +109,7 @@ class Scores(unittest.TestCase):
     def test_sampled_clients(self):
         result = run()
         self.assert_scores(result, fedper(result.sampled_clients().to_numpy()))
-        worst = consim.table(result, ["clients/local_test[margin]:min"]).iloc[0]
+        worst = consim.table(result, "clients/local_test[margin]:min").iloc[0]
         self.assertEqual(worst["clients/local_test[margin]:min"], result.table("clients").local_test_margin.min())
 
     def test_clients_that_are_all_nodes(self):
@@ -147,6 +147,19 @@ class PersonalModels(unittest.TestCase):
             models = fedper(result.sampled_clients().to_numpy(), remembering)
             self.assert_models(result, models)
             self.assert_models(consim.open_result(result.path), models)
+
+    def test_a_client_that_was_never_sampled_has_the_initial_shape_of_a_buffer(self):
+        def resizing(model, batch):
+            if model.training:
+                model.center = batch[0].mean(0)
+            return step(model, batch)
+
+        model = copy.deepcopy(MODEL)
+        model.register_buffer("center", torch.zeros(0))
+        result = run({"cluster.client_state.tensors": ["center"]}, model=model, step=resizing)
+        for client, rounds in enumerate(result.table("clients").rounds):
+            expected = TRAIN[client][0].mean(0) if rounds else model.center
+            torch.testing.assert_close(result.state_dict(client=client)["center"], expected, rtol=0, atol=TOLERANCE)
 
     def test_a_run_may_stop_within_a_round(self):
         keys = {"run.evaluate_clients": None, "run.evaluate_every_steps": 3}

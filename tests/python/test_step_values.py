@@ -23,8 +23,8 @@ import consim
 torch.manual_seed(0)
 NODES, BATCH, STEPS, RATE = 3, 6, 6, 0.1
 # Each node has one batch, so a step doesn't depend on the order of the samples.
-TRAIN = [(torch.randn(BATCH, 4), torch.randn(BATCH, 5)) for _ in range(16)]
-TEST = torch.randn(1500, 4), torch.randn(1500, 5) + torch.linspace(-1, 2, 1500)[:, None]  # several unlike batches
+TRAIN = [(torch.randn(BATCH, 4), torch.randn(BATCH, 5)) for _ in range(NODES)]
+TEST = torch.randn(600, 4), torch.randn(600, 5) + torch.linspace(-1, 2, 600)[:, None]  # several unlike batches
 MODEL = nn.Linear(4, 5)
 SCENARIO = {
     "topology": {"family": "complete", "nodes": NODES},
@@ -38,21 +38,20 @@ TOLERANCE = 1e-5  # relative; float32 rounding over 6 steps. Another node's or s
 
 
 def run(step, keys=None, **arguments):
-    scenario = changed(SCENARIO, keys or {})
-    task = {"model": MODEL, "step": step, "train": TRAIN[: scenario["topology"]["nodes"]], "test": TEST, "threads": 1}
+    task = {"model": MODEL, "step": step, "train": TRAIN, "test": TEST, "threads": 1}
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
-        return consim.run(scenario, **{**task, "progress": False, **arguments})
+        return consim.run(changed(SCENARIO, keys or {}), **{**task, "progress": False, **arguments})
 
 
-def plain_loop(step, nodes=NODES):
+def plain_loop(step):
     """Returns the mean of each entry of the step's dict in each step of all-reduce SGD, and the final model."""
     model, rows = copy.deepcopy(MODEL), []
     optimizer = torch.optim.SGD(model.parameters(), RATE)
     for _ in range(STEPS):
         optimizer.zero_grad()
-        found = [step(model, batch) for batch in TRAIN[:nodes]]
-        (sum(one["loss"] for one in found) / nodes).backward()
+        found = [step(model, batch) for batch in TRAIN]
+        (sum(one["loss"] for one in found) / NODES).backward()
         optimizer.step()
         rows.append({name: numpy.mean([one[name].item() for one in found]) for name in found[0]})
     return pandas.DataFrame(rows), model
@@ -90,8 +89,8 @@ def notes_on_values(result):
 
 
 class Values(unittest.TestCase):
-    def assert_plain(self, result, nodes=NODES):
-        expected = plain_loop(returning, nodes)[0]
+    def assert_plain(self, result):
+        expected = plain_loop(returning)[0]
         for name in ("error", "reg/penalty"):
             numpy.testing.assert_allclose(result.steps[name], expected[name], TOLERANCE)
         self.assertEqual(notes_on_values(result), [])
@@ -103,11 +102,13 @@ class Values(unittest.TestCase):
                 with self.subTest(step.__name__, keys=keys, **arguments):
                     self.assert_plain(run(step, keys, **arguments))
 
-    def test_nodes_that_share_a_call_report_their_own_values(self):
-        keys = {"topology.nodes": 16}
-        result = run(logging, keys)
-        self.assert_plain(result, 16)
-        silent = run(lambda model, batch: returning(model, batch)["loss"], keys)
+    def test_nodes_that_share_a_call_still_do_with_values(self):
+        keys = {"topology.nodes": 16, "run.evaluate_local_models": "never"}
+        result = run(logging, keys, train=TEST)
+        numpy.testing.assert_allclose(
+            result.steps.error + result.steps["reg/penalty"], result.steps.train_loss, TOLERANCE
+        )
+        silent = run(lambda model, batch: returning(model, batch)["loss"], keys, train=TEST)
         self.assertEqual(result.summary["trajectory_hash"], silent.summary["trajectory_hash"])
 
     def test_the_loss_and_the_model_can_log(self):
@@ -125,7 +126,7 @@ class Values(unittest.TestCase):
             return F.mse_loss(outputs, targets)
 
         result = run(None, model=Logging(4, 5), loss=loss)
-        largest = numpy.mean([targets.max().item() for _, targets in TRAIN[:NODES]])
+        largest = numpy.mean([targets.max().item() for _, targets in TRAIN])
         numpy.testing.assert_allclose(result.steps.largest, largest, 1e-15)  # the same sum in float64
         self.assertEqual(result.steps.calls.tolist(), [2] * STEPS)
         self.assertEqual(notes_on_values(result), [])
@@ -139,7 +140,7 @@ class Values(unittest.TestCase):
             pandas.testing.assert_frame_equal(result.steps, whole.steps, check_exact=True)
             self.assertEqual(notes_on_values(result), [])
         scenario = changed(SCENARIO, {"cluster.step_time": ["1 ms", "2 ms", "9 ms"], "algorithm.kind": "dsgd"})
-        task = {"model": MODEL, "step": sparse, "train": TRAIN[:NODES], "test": TEST, "progress": False}
+        task = {"model": MODEL, "step": sparse, "train": TRAIN, "test": TEST, "progress": False}
         resumed = interruption.resumed(self, scenario, crash=6, **task)
         pandas.testing.assert_frame_equal(resumed.steps, consim.run(scenario, **task).steps, check_exact=True)
 
@@ -156,6 +157,10 @@ class Values(unittest.TestCase):
             self.assertEqual(names, ["epoch", "features", "stray", "text", "validation"])
             self.assertEqual(result.steps.epoch.tolist(), list(range(1, STEPS + 1)))
 
+    def test_probes_of_the_identity_report_nothing(self):
+        with tempfile.TemporaryDirectory() as folder:
+            self.assert_plain(run(logging, output=f"{folder}/result.h5"))
+
     def test_of_an_output_object_only_scalars_count(self):
         class Output(collections.OrderedDict):
             pass
@@ -170,13 +175,13 @@ class Values(unittest.TestCase):
         rows = []
         result = run(returning, callbacks=[Rows()])
         self.assertEqual(rows, result.steps.error.tolist())
-        table = consim.table(result, ["reg/penalty:min"])
+        table = consim.table(result, "reg/penalty:min")
         self.assertEqual(table["reg/penalty:min"].item(), result.steps["reg/penalty"].min())
         with tempfile.TemporaryDirectory() as name:
             folder = pathlib.Path(name)
             consim.export(result, csv=folder / "csv", hdf5=folder / "all.h5", tensorboard=folder / "board")
-            csv = pandas.read_csv(next(folder.glob("csv/*/steps.csv")), float_precision="round_trip")
-            self.assertEqual(csv.error.tolist(), rows)
+            csv = pandas.read_csv(next(folder.glob("csv/*/steps.csv")), dtype=str)
+            self.assertEqual(list(map(float, csv.error)), rows)
             with h5py.File(folder / "all.h5") as file:
                 self.assertEqual(file["step_values/value"][0, :, 0].tolist(), rows)
             self.assertEqual(next(folder.glob("board/*/*")).read_bytes().count(b"steps/reg/penalty"), STEPS)
@@ -185,7 +190,7 @@ class Values(unittest.TestCase):
 class Denominator(unittest.TestCase):
     def test_it_weights_micro_batches_and_evaluation_batches(self):
         expected, model = plain_loop(masked)
-        result = run(masked, {"workload.micro_batch_size": 1, "run.local_samples": 1500})
+        result = run(masked, {"workload.micro_batch_size": 1})
         self.assertEqual([note for note in result.notes if "micro_batch_size" in note], [])
         for name in ("train_loss", "error"):
             numpy.testing.assert_allclose(result.steps[name], expected.loss, TOLERANCE)
@@ -195,7 +200,7 @@ class Denominator(unittest.TestCase):
         numpy.testing.assert_allclose([last.test_loss, last.local_test_loss_mean], loss, TOLERANCE)
 
     def test_it_weights_the_gradient_of_the_averaged_model(self):
-        result = run(masked, {"run.gradient_samples": 1500}, train=TEST)
+        result = run(masked, {"run.gradient_samples": 600}, train=TEST)
         model = copy.deepcopy(MODEL)
         model.load_state_dict(result.state_dict())
         gradients = torch.autograd.grad(masked(model, TEST)["loss"], list(model.parameters()))

@@ -83,7 +83,9 @@ class Values:
         means = {}
         for name, parts in self._parts.items():
             counted = [part for part in parts if part[1] > 0] or [(value, 1) for value, _ in parts]
-            means[name] = sum(value * weight for value, weight in counted) / sum(weight for _, weight in counted)
+            mean = sum(value * weight for value, weight in counted) / sum(weight for _, weight in counted)
+            is_constant = len({value for value, _ in counted}) == 1  # it then stays exact
+            means[name] = counted[0][0] if is_constant else mean
         return means
 
 

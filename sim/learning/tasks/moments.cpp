@@ -1,5 +1,6 @@
 #include "sim/learning/tasks/moments.h"
 
+#include <algorithm>
 #include <cmath>
 #include <map>
 #include <numeric>
@@ -22,8 +23,11 @@ std::vector<results::StepValue> mean_values(const StepMoments& moments) {
   for (const auto& of_node : moments.values)
     for (const auto& [name, value] : of_node) by_name[name].push_back(value);
   std::vector<results::StepValue> means;
-  for (const auto& [name, values] : by_name)
-    means.push_back({name, sum(values) / static_cast<double>(values.size())});
+  for (const auto& [name, values] : by_name) {
+    const bool is_constant = std::ranges::count(values, values.front()) == std::ssize(values);
+    const double mean = sum(values) / static_cast<double>(values.size());
+    means.push_back({name, is_constant ? values.front() : mean});  // a constant stays exact
+  }
   return means;
 }
 
