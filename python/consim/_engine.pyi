@@ -47,7 +47,7 @@ class Step:
 
     @property
     def periodic(self) -> bool:
-        """Whether this is the last of `Rule.period` steps."""
+        """Whether this is the client's last local step of the round."""
 
     @property
     def learning_rate(self) -> float:
@@ -93,6 +93,46 @@ class Step:
 
     def shared_random(self, k: int = 0) -> float:
         """Like `random`, but identical on all nodes."""
+
+    @property
+    def round(self) -> int:
+        """Index of the round in the run, from 0."""
+
+    @property
+    def round_step(self) -> int:
+        """
+        Index of the client's current or last local step within the round, from 0.
+        """
+
+    @property
+    def round_steps(self) -> int:
+        """Number of the client's local steps in the round."""
+
+    @property
+    def client(self) -> int:
+        """
+        Index of the client that the node runs. Without client sampling, it equals `node`.
+        """
+
+    @property
+    def samples(self) -> int:
+        """Size of the client's training set."""
+
+    @property
+    def share(self) -> float:
+        """
+        The client's weight in an exact average, as `algorithm.weights` sets it. The shares of a round sum to 1.
+        """
+
+    @property
+    def participants(self) -> list[Participant]:
+        """
+        The clients of the round, each with `client`, `samples`, `round_steps` and `share`.
+        """
+
+    @property
+    def clients(self) -> int:
+        """Total number of clients, sampled or not."""
 
     per_rate = div_lr
 
@@ -217,7 +257,7 @@ def analyze(topology: object, eigenvalues: bool) -> dict: ...
 def weights(topology: object, round: int) -> tuple: ...
 
 class Sweep:
-    def __init__(self, file: str, text: str | None, base_text: str | None, folder: str, set: dict, params: dict, parts_of: object | None, has_model: bool, retry_failed: bool, overwrite: bool, study: Study | None) -> None: ...
+    def __init__(self, file: str, text: str | None, base_text: str | None, folder: str, set: dict, params: dict, parts_of: object | None, has_model: bool, retry_failed: bool, overwrite: bool, study: Study | None, has_rule: bool = False) -> None: ...
 
     @property
     def is_tuning(self) -> bool: ...
@@ -532,7 +572,56 @@ class ScriptRun:
 class ModelInfo:
     """The facts that python/engine/model_info.h lists."""
 
-    def __init__(self, *, parameters: Sequence[tuple[str, Sequence[int]]], buffers: Sequence[tuple[str, Sequence[int]]], aliases: Sequence[tuple[str, str]], initial_buffers: Annotated[NDArray[numpy.float32], dict(shape=(None,), order='C', device='cpu', writable=False)], fingerprint: int, translates: bool, metric_names: Sequence[str], train_samples: int, test_samples: int, labels: Annotated[NDArray[numpy.int32], dict(shape=(None,), order='C', device='cpu', writable=False)], node_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], local_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], input_shape: Sequence[int], outputs: int, is_text: bool, input_mean: Sequence[float], input_deviation: Sequence[float], device: str, library: str, numerics: str, in_processes: bool, moves_gradients: bool, output_bytes: int, attribute_bytes: int) -> None: ...
+    def __init__(self, *, parameters: Sequence[tuple[str, Sequence[int]]], buffers: Sequence[tuple[str, Sequence[int]]], aliases: Sequence[tuple[str, str]], initial_buffers: Annotated[NDArray[numpy.float32], dict(shape=(None,), order='C', device='cpu', writable=False)], fingerprint: int, translates: bool, metric_names: Sequence[str], train_samples: int, test_samples: int, labels: Annotated[NDArray[numpy.int32], dict(shape=(None,), order='C', device='cpu', writable=False)], node_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], local_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], input_shape: Sequence[int], outputs: int, is_text: bool, input_mean: Sequence[float], input_deviation: Sequence[float], device: str, library: str, numerics: str, in_processes: bool, moves_gradients: bool, output_bytes: int, buffer_owners: Sequence[int], has_round_hooks: bool) -> None: ...
+
+class Turn:
+    """A client's part in a round."""
+
+    @property
+    def client(self) -> int:
+        """Index of the client, from 0."""
+
+    @property
+    def samples(self) -> int:
+        """Size of the client's training set."""
+
+    @property
+    def round_steps(self) -> int:
+        """Number of the client's local steps in the round."""
+
+    @property
+    def round_step(self) -> int:
+        """Number of those that precede the current step."""
+
+class Participant(Turn):
+    """A client of `Step.participants`."""
+
+    @property
+    def share(self) -> float:
+        """The client's weight in an exact average."""
+
+class Rounds:
+    """The rounds of a run: sim/learning/learner/rounds.h."""
+
+    @property
+    def samples(self) -> list[int]: ...
+
+    def client(self, node: int, step: int) -> int: ...
+
+    def turn(self, client: int, step: int) -> Turn: ...
+
+    def at(self, step: int) -> tuple[int, int]:
+        """
+        Returns the step's round, and the number of that round's steps before it.
+        """
+
+    def length(self, step: int) -> int:
+        """Returns the number of steps in the step's round."""
+
+    def first_round_of(self, clients: Sequence[int]) -> tuple[int, int]:
+        """
+        Returns the first round of any of these ascending clients, and that client; or -1.
+        """
 
 class Notes:
     """The sink of a run's notes: run/notes/note_sink.h."""
@@ -682,7 +771,7 @@ def seed_of(scenario: object, file: str, set: dict) -> int: ...
 
 def params_of(scenario: object, file: str, set: dict) -> dict: ...
 
-def clients_of(scenario: object, file: str, set: dict) -> int: ...
+def clients_of(scenario: object, file: str, set: dict, has_rule: bool = False) -> int: ...
 
 def labels_in(scenario: str) -> list[str]: ...
 
