@@ -206,8 +206,12 @@ class Gallery(unittest.TestCase):
 
     def test_federated_methods(self) -> None:
         self.run_script("federated_methods")  # test_federated_methods.py compares each method with a loop
-        last = {line.get_label(): line.get_ydata()[-5:].mean() for line in plt.gca().lines}
-        self.assertEqual(len(last), 6)
+        curves = {line.get_label(): line.get_ydata() for line in plt.gca().lines}
+        gain = {name: curve - curves["FedAvg"] for name, curve in curves.items()}
+        self.assertGreater(gain["SCAFFOLD"][2:8].mean(), 0.05)
+        self.assertAlmostEqual(gain["Ditto"][-5:].mean(), 0.1, delta=0.04)
+        for name in ("FedNova", "FedAdam", "MOON"):  # FedAvg's own last evaluations vary by 0.03
+            self.assertLess(abs(gain[name][-5:].mean()), 0.03, name)
 
     def test_dp_fedavg(self) -> None:
         found = self.run_script("dp_fedavg")
