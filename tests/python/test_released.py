@@ -44,7 +44,7 @@ class Release5e45d5a9(unittest.TestCase):
         self.assertEqual([name for name in FINISHED if pathlib.Path(name).read_bytes() != finished[name]], [])
         resumed = consim.open_result("paused.h5")
         self.assertEqual(resumed.attributes["created"], created)  # it didn't start over
-        self.assertTrue(resumed.steps[: len(first_rows)].equals(first_rows))
+        self.assertTrue(resumed.steps[first_rows.columns][: len(first_rows)].equals(first_rows))
 
         recorded = pathlib.Path("told.txt").read_text().split("== python program.py")[1].splitlines()[1:]
         *stored, paused, gap = (line.split() for line in output.getvalue().splitlines())
@@ -82,7 +82,7 @@ class Release4e3e7dc3(unittest.TestCase):
         for name, (created, first_rows) in paused.items():
             resumed = consim.open_result(name)
             self.assertEqual(resumed.attributes["created"], created, name)  # it didn't start over
-            self.assertTrue(resumed.steps[: len(first_rows)].equals(first_rows), name)
+            self.assertTrue(resumed.steps[first_rows.columns][: len(first_rows)].equals(first_rows), name)
 
         recorded = pathlib.Path("told.txt").read_text().split("== ")[1].splitlines()[1:]
         self.assertEqual(len(done.stdout.splitlines()), len(recorded), done.stdout)
@@ -124,7 +124,7 @@ class ReleaseE62740f4(unittest.TestCase):
         for name, (created, first_rows) in paused.items():
             resumed = consim.open_result(name)
             self.assertEqual(resumed.attributes["created"], created, name)  # it didn't start over
-            self.assertTrue(resumed.steps[: len(first_rows)].equals(first_rows), name)
+            self.assertTrue(resumed.steps[first_rows.columns][: len(first_rows)].equals(first_rows), name)
 
         recorded = pathlib.Path("told.txt").read_text().split("== ")[1].splitlines()[1:]
         self.assertEqual(len(done.stdout.splitlines()), len(recorded), done.stdout)
