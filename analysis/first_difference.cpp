@@ -77,10 +77,23 @@ auto metric_comparison(const results::ResultFile& first, const results::ResultFi
       };
 }
 
+// Whether a difference may only mean that one of two versions of consim doesn't record the value.
+template <class Row>
+bool may_be_unrecorded(const Differing& one) {
+  const auto is_missing = [](const std::string& text) { return text == "nan" || text == "none"; };
+  if (!is_missing(one.first) && !is_missing(one.second)) return false;
+  if (std::is_same_v<Row, results::MetricRow>) return one.name.ends_with("_weighted");
+  const std::string name = one.name.substr(0, one.name.find('['));
+  return std::ranges::none_of(results::kColumns<Row>, [&](const results::Column<Row>& column) {
+    return column.name == name && column.presence != results::Presence::kAdded;
+  });
+}
+
 // Rows are matched on the first column: step, phase or node. Rows of one step are matched in order.
 template <class Row, class Compare>
 void compare_tables(const std::vector<Row>& a, const std::vector<Row>& b,
-                    const Compare& compare_row, std::vector<FirstDifference>& all) {
+                    const Compare& compare_row, bool is_one_version,
+                    std::vector<FirstDifference>& all) {
   const results::Table<Row> table = results::table_of<Row>();
   const auto number = std::get<std::int64_t Row::*>(table.columns.front().member);
   FirstDifference found{std::string(table.group), 0, a.size(), b.size()};
@@ -89,6 +102,7 @@ void compare_tables(const std::vector<Row>& a, const std::vector<Row>& b,
     other = std::ranges::lower_bound(other, b.end(), row.*number, {}, number);
     if (other == b.end() || (*other).*number != row.*number) continue;
     compare_row(row, *other++, found.columns);
+    if (!is_one_version) std::erase_if(found.columns, may_be_unrecorded<Row>);
     if (!found.columns.empty()) {
       found.place = fmt::format("{} {}", table.columns.front().name, row.*number);
       break;
@@ -103,11 +117,16 @@ void compare_tables(const std::vector<Row>& a, const std::vector<Row>& b,
 std::vector<FirstDifference> first_differences(const results::ResultFile& first,
                                                const results::ResultFile& second) {
   std::vector<FirstDifference> all;
+  const bool is_one_version =
+      first.summary.attributes.git_revision == second.summary.attributes.git_revision;
   results::for_each_table([&]<class Row>(std::vector<Row> results::ResultFile::* rows) {
+    const bool one_lacks_it = (first.*rows).empty() || (second.*rows).empty();
+    if (std::is_same_v<Row, results::ClientRow> && one_lacks_it && !is_one_version) return;
     if constexpr (std::is_same_v<Row, results::MetricRow>)
-      compare_tables(first.*rows, second.*rows, metric_comparison(first, second), all);
+      compare_tables(first.*rows, second.*rows, metric_comparison(first, second), is_one_version,
+                     all);
     else
-      compare_tables(first.*rows, second.*rows, compare_columns<Row>, all);
+      compare_tables(first.*rows, second.*rows, compare_columns<Row>, is_one_version, all);
   });
   return all;
 }

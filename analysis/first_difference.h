@@ -5,7 +5,8 @@
 //   for (const FirstDifference& found : first_differences(a, b))
 //     fmt::print("{}: {}\n", found.group, found.place);
 //
-// Values are compared exactly, and NaN equals NaN. Complexity: O(r log r) for r rows.
+// Values are compared exactly, and NaN equals NaN. Between results of different versions, a value
+// that one of them may not have recorded is no difference. Complexity: O(r log r) for r rows.
 #pragma once
 
 #include <cstddef>
