@@ -119,7 +119,8 @@ Fields<RunConfig> local_model_keys() {
            {.name = "evaluate_clients",
             .doc =
                 "with client sampling, the local models that an evaluation summarizes; `all`: for "
-                "every client, the averaged model with its `cluster.client_state`"})
+                "every client, the averaged model with its `cluster.client_state`. It also "
+                "writes the table `clients`, with or without sampling"})
       .add(&RunConfig::evaluate_before_mixing, flag(),
            {.name = "evaluate_before_mixing",
             .doc = "whenever local models are evaluated, also evaluate them as they were before "

@@ -52,6 +52,7 @@ SCENARIO = {
     "run": {"steps": PERIOD * ROUNDS, "evaluate_every_steps": PERIOD, "evaluate_local_models": "always"},
 }
 ALL = {"run.evaluate_clients": "all"}
+UNAVERAGED = {"algorithm.average_buffers": False}
 OWN = {"cluster.client_state.attributes": "client", **ALL}
 TASK = {
     "loss": nn.CrossEntropyLoss(),
@@ -229,14 +230,16 @@ class LateChanges(unittest.TestCase):
         frozen.norm.seen = nn.Parameter(torch.zeros(1), requires_grad=False)
         for model in (frozen, with_buffer(torch.zeros(1).long()), with_buffer(torch.zeros(1).double())):
             with self.assertRaisesRegex(consim.InputError, "norm.seen can't follow its client"):
-                self.run_with(model, count)
+                self.run_with(model, count, UNAVERAGED)
             self.assert_counts_own_steps(self.run_with(model, count, OWN))
+            if model is not frozen:  # average_buffers gives all buffers a place in the row
+                self.assert_counts_own_steps(self.run_with(model, count))
 
     def test_resuming_does_not_bypass_the_error(self):
         """The checkpoint is at the start of the last round, where the changed buffer first meets another client."""
         model, last = with_buffer(torch.zeros(1).long()), (ROUNDS - 1) * PERIOD
         with tempfile.TemporaryDirectory() as folder:
-            keys = {"run.checkpoint_every_steps": last}
+            keys = {"run.checkpoint_every_steps": last, **UNAVERAGED}
             arguments = {"start": last - 1, "output": f"{folder}/result.h5", "resume": True}
             for _ in range(2):
                 with self.assertRaisesRegex(consim.InputError, "norm.seen can't follow its client"):
@@ -254,14 +257,15 @@ class LateChanges(unittest.TestCase):
 
     def test_a_cache_outside_the_state_dict_is_an_attribute(self):
         result = self.run_with(with_buffer(None, persistent=False), lambda norm: setattr(norm, "seen", torch.ones(2)))
-        self.assertIn("inherits attributes", " ".join(result.notes))
+        self.assertIn("inherits the model's attributes norm.seen", " ".join(result.notes))
+        self.assertIn("average_buffers: leaves out norm.seen", " ".join(result.notes))
 
     def test_an_inherited_attribute_gets_a_note(self):
         def notes(keys=None, **arguments):
             return " ".join(self.run_with(PLAIN, lambda norm: setattr(norm, "eps", 0.1), keys, **arguments).notes)
 
         for arguments in ({}, PROCESSES, DEVICE):
-            self.assertIn("inherits attributes", notes(**arguments))
+            self.assertIn("inherits the model's attributes norm.eps", notes(**arguments))
         self.assertNotIn("inherits", notes({"cluster.client_state.attributes": "node"}))
 
     def test_a_rate_that_differs_by_round_gets_a_note(self):

@@ -35,6 +35,7 @@ class Kind(enum.Enum):
     STATISTICS = enum.auto()  # a buffer of a frozen submodule in training mode, which the forward pass may update
     FROZEN = enum.auto()  # a frozen parameter, or any other buffer of a frozen submodule
     PLAIN = enum.auto()
+    LOOSE = enum.auto()  # a buffer that the row can't hold, such as one whose shape changes
 
 
 class Kinds:
@@ -97,20 +98,30 @@ class ClientState(NamedTuple):
         """Names the attributes whose treatment the user hasn't chosen. The replica must be active."""
         if not (self.samples_clients or self.averages_buffers):
             return
-        kinds, entries, note = Kinds(replica), replica.state.entries, replica.findings.note
-        found = {one.name: kinds.of(one) for one in changed if not self.is_private(one.name)}
+        kinds, state, note = Kinds(replica), replica.state, replica.findings.note
+        found: dict[str, Kind] = {}
+        for slot in changed:
+            kind = kinds.of(slot)
+            in_row = slot.name in state.entries if kind is Kind.PLAIN else state.carries(slot.name)
+            if not (in_row and self.is_private(slot.name)):
+                found[slot.name] = kind if in_row else Kind.LOOSE if kind is Kind.BUFFER else Kind.FROZEN  # it stays
+
+        def of(*wanted: Kind) -> list[str]:
+            return [name for name, kind in found.items() if kind in wanted]
+
+        if self.averages_buffers and (names := of(Kind.LOOSE)):
+            note(f"algorithm.average_buffers: leaves out {_listed(names)}, since it needs buffers of a fixed shape")
         if self.moves_attributes is not None:
-            if self.averages_buffers and (names := [name for name, kind in found.items() if kind is Kind.STATISTICS]):
+            if self.averages_buffers and (names := of(Kind.STATISTICS)):
                 note(f"algorithm.average_buffers: leaves out {_listed(names)} of a frozen submodule, as {_KEY} says")
             return
-        names = [name for name, kind in found.items() if kind in (Kind.FROZEN, Kind.PLAIN)]
-        averaged = [name for name in names if self.averages_buffers and name in entries and found[name] is Kind.PLAIN]
-        kept, advice = [name for name in names if name not in averaged], f'set {_KEY} to "client" or "node"'
-        if averaged:
-            note(f"algorithm.average_buffers: it averages the attributes {_listed(averaged)} too; if not wanted, {advice}")
-        if kept and self.samples_clients:
+        advice = f'set {_KEY} to "client" or "node"'
+        if self.averages_buffers and (names := of(Kind.PLAIN)):
+            note(f"algorithm.average_buffers: averages the attributes {_listed(names)} too; if not wanted, {advice}")
+        kept = of(Kind.FROZEN) if self.averages_buffers else of(Kind.FROZEN, Kind.PLAIN)
+        if self.samples_clients and (names := kept + of(Kind.LOOSE)):
             note(
-                f"cluster.clients: a sampled client inherits the model's attributes {_listed(kept)} from another "
+                f"cluster.clients: a sampled client inherits the model's attributes {_listed(names)} from another "
                 f"client; {advice}"
             )
         elif kept:
