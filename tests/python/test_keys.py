@@ -93,6 +93,7 @@ VALUES: dict[str, list[Any]] = {
     "cluster.outages.list": [[{"node": 1, "from": "0 ms", "to": "2 ms"}], [{"node": 0, "from": "0 ms", "to": "2 ms"}]],
     "cluster.members.list": [[{"node": 1, "from": 1}], [{"node": 0, "from": 1}]],
     "cluster.clients": [8],
+    "cluster.participants": [[[0, 1, 2, 3]], [[4, 5, 6, 7]]],
     "cluster.client_state.tensors": [["1.bias"]],
     "cluster.network.server_bandwidth": ["1 Mbit/s"],
     "cluster.network.links": [[{"link": 0, "bandwidth": "1 Mbit/s"}]],
@@ -146,18 +147,19 @@ VALUES: dict[str, list[Any]] = {
 # Settings without which a key can't act. Then it must get a warning, or be rejected.
 NEEDS: dict[str, dict[str, Any]] = {
     "cluster.network.server_bandwidth": {"algorithm.kind": "allreduce"},
-    "algorithm[fedavg].weights": {
+    "algorithm.weights": {
         "workload.partition": {"kind": "unequal", "alpha": 1},
         "workload.train_samples": 72,
     },
-    "algorithm[fedavg].optimizer_state": {"optimizer.momentum": 0.9, "cluster.clients": 8},
-    "algorithm[fedavg].drop_last": {
+    "algorithm.optimizer_state": {"optimizer.momentum": 0.9, "cluster.clients": 8},
+    "algorithm.drop_last": {
         "algorithm.period": None,
         "algorithm.local_epochs": 1,
         "workload.train_samples": 20,
     },
+    "cluster.participants": {"cluster.clients": 8},
     "run.evaluate_clients": {"cluster.clients": 8, "run.evaluate_local_models": "end"},
-    "algorithm[fedavg].average_buffers": {"batch_norm": True},
+    "algorithm.average_buffers": {"batch_norm": True},
     "cluster.network.bucket": {"algorithm": {"kind": "allreduce", "average": "gradients"}},
     "cluster.network.loss.kind": {"cluster.network.loss.probability": 0.5},
     "cluster.network.loss.timeout": {"cluster.network.loss.probability": 0.5},
@@ -241,7 +243,7 @@ CONTEXTS: dict[str, dict[str, Any]] = {
     "run.end_after_phase": {"phase": [{"until": 0.5}, {}]},
     "algorithm.mixing_scale.from_epoch": COSINE,
     **{f"algorithm[{kind}]": {"algorithm.period": 2} for kind in PERIODIC},
-    "algorithm[fedavg].local_epochs": {"algorithm.period": None},
+    "algorithm.local_epochs": {"algorithm.period": None},
     "algorithm.quorum": SLOW_NODE,
     "algorithm.grace": {**SLOW_NODE, "algorithm.quorum": 0.5},
     "algorithm[sparseloco]": {"algorithm.period": 2, "topology.family": "complete"},
@@ -250,6 +252,8 @@ CONTEXTS: dict[str, dict[str, Any]] = {
     "algorithm[relaysgd]": {"topology.family": "path"},
     "algorithm[d2]": {"topology.mixing": "lazy_metropolis"},
     "run.epochs": {"run.steps": None},
+    "run.rounds": {"run.steps": None},
+    "run.evaluate_every_rounds": {"run.evaluate_every_epochs": None},
 }
 
 # Labels that can only warn with CUSTOM, which reads no params. All others must act.
@@ -266,7 +270,7 @@ EXCEPTIONS = {
     r"cluster\.client_state\.attributes": "it needs a model that has some; see test_client_state.py",
     r"schema": "it has only one value",
     r"name|cluster\.device\.(description|sources)": "they are labels for readers",
-    r".*\.model\[given\].*|algorithm\[given\](\.name|\.identity)?": "consim.run fills them in from model= and rule=",
+    r".*\.model\[given\].*|algorithm\[given\](\.name|\.identity|\.rule_period)?": "consim.run fills them in from model= and rule=",
     r"optimizer\[given\].*|workload.*\.partition\[given\]": "consim.run sets them from its arguments",
     r"run\.stop_when\.(metric|at_least|at_most)": "they need metrics=; see test_callbacks.py",
     r"algorithm\[library\].*": "it needs a compiled algorithm, whose keys are its own",

@@ -144,6 +144,9 @@ QUORUMS = [f'kind = "{kind}", period = 4, quorum = 0.7, grace = "{grace} ms"'
            for kind in ("fedavg", "diloco") for grace in (0, 3)]
 EPOCHS = [f'kind = "fedavg", local_epochs = {epochs}, weights = "samples", optimizer_state = "{state}"'
           for epochs in (1, 2) for state in ("fresh", "client")]
+ROUNDS = [f'{rule}, {length}, weights = "samples", optimizer_state = "{state}"'
+          for rule in ('kind = "local_sgd"', 'kind = "local_sgd", exact = true', 'kind = "diloco"')
+          for length in ("local_epochs = 1", "period = 3") for state in ("fresh", "client")]
 PRIVATE = ['client_state = { tensors = ["*.bias"] }']
 ASYNCHRONOUS = ['kind = "gossip_learning"', 'kind = "decoupled_diloco", period = 4, fragments = 2, quorum = 0.5']
 TARGETS = [f"control = {control}" for control in CONTROLS
@@ -165,8 +168,9 @@ FEATURES = {
                    'kind = "decoupled_diloco", period = 4, fragments = 2, radial_average = true'], LOSSES),
     "local_epochs": (EPOCHS + ['kind = "fedavg", local_epochs = 1, quorum = 0.7'], LOSSES, ["", *CLIENTS]),
     "client_state": (EPOCHS + AVERAGES[:1], LOSSES, CLIENTS, PRIVATE),
+    "rounds": (ROUNDS, LOSSES, ["", *CLIENTS]),
 }
-NEED_SHARDS = ("local_epochs", "client_state")
+NEED_SHARDS = ("local_epochs", "client_state", "rounds")
 
 
 def with_feature(draw, feature):
