@@ -62,6 +62,15 @@ struct MeasureEachStep final : sim::Observer {
   sim::Swarm& swarm;
 };
 
+// Returns rounds of one length, in which all nodes are members, as they are in a rehearsal.
+std::shared_ptr<const sim::Rounds> among_all(const sim::Rounds& rounds, int nodes,
+                                             std::int64_t length) {
+  sim::Rounds::Config config = rounds.config();
+  config.spans = {{.length = length}};
+  config.members = sim::Members(nodes);
+  return std::make_shared<sim::Rounds>(std::move(config));
+}
+
 // Returns the peak number of rows in the first steps of a phase, with one worker.
 std::int64_t rows_of_phase(const scenarios::Scenario& scenario, const Assembly& parts,
                            std::size_t index, bool saves_memory) {
@@ -82,6 +91,7 @@ std::int64_t rows_of_phase(const scenarios::Scenario& scenario, const Assembly& 
       std::min({parts.end_of(index) - phase.start, 2 * std::int64_t{rule->period()} + 1,
                 std::max<std::int64_t>(2, kMaxRehearsedSteps / cluster.nodes)});
   const auto steps = static_cast<std::uint32_t>(config.plan.steps);
+  const auto turns = among_all(*parts.rounds, cluster.nodes, rule->period());
   sim::Agreement rounds = agreement(phase, parts.learning_rate, cluster.seed);
   if (std::holds_alternative<sim::ConsensusControl>(rounds.by)) rounds.by = sim::FixedRounds{2};
   const topologies::MixingSequence mixing = sim::matrices_of(*rule, *phase.topology);
@@ -92,7 +102,7 @@ std::int64_t rows_of_phase(const scenarios::Scenario& scenario, const Assembly& 
   else
     algorithm = std::make_unique<sim::Gossip>(
         std::move(rule), mixing,
-        sim::Gossip::Config{.steps = {0, steps}, .agreement = rounds, .rounds = parts.rounds});
+        sim::Gossip::Config{.steps = {0, steps}, .agreement = rounds, .rounds = turns});
   const StandIn learner(cluster.nodes);
   sim::Swarm swarm(learner, config);
   MeasureEachStep observer(swarm);

@@ -13,6 +13,7 @@
 #include "run/inputs/stored_run.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/loading/stored.h"
+#include "sim/learning/learner/rounds.h"
 #include "sim/learning/swarm.h"
 #include "sim/results/metric_columns.h"
 #include "sim/results/reader.h"
@@ -110,6 +111,19 @@ Task evaluation_task(const Scenario& scenario, const EvaluationOptions& options)
   throw base::InputError(std::move(problems));
 }
 
+// Tells the learner how many rounds precede the step, if the result records that.
+void restore_round(const std::string& result, std::int64_t step, sim::Learner& learner) {
+  std::int64_t number = -1;
+  results::read_in_pieces(result, [&](const results::ResultFile& piece) {
+    for (const results::EvaluationRow& row : piece.evaluations)
+      if (row.step == step && row.round >= 0) number = static_cast<std::int64_t>(row.round);
+  });
+  if (number < 0) return;
+  sim::Rounds::Config config{.spans = {{.length = step + 1}}, .members = sim::Members(1)};
+  if (number > 0) config.spans = {{.length = 1}, {.start = number, .length = step + 1}};
+  learner.use_rounds(std::make_shared<sim::Rounds>(std::move(config)));
+}
+
 StoredScores named_scores(const results::EvaluationRow& row, const results::MetricRow& metrics,
                           const std::vector<std::string>& metric_names) {
   StoredScores scores{row.step};
@@ -129,6 +143,7 @@ StoredScores evaluate_stored_model(const std::string& result, const EvaluationOp
   const std::int64_t step = results::read_model(result).step;
   const Scenario scenario = evaluation_scenario(result, options);
   const Task task = evaluation_task(scenario, options);
+  if (options.custom_samples) restore_round(result, step, *task.learner);
   if (!task.note.empty()) options.note(task.note);
   if (options.recompute_batch_norm && task.learner->statistics_parts() == 0)
     options.note(

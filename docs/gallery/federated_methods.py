@@ -12,22 +12,24 @@ from consim import Context, Exchange, Outbox, Step
 
 
 class FedAvg(consim.Rule):
-    variables = {"start": "node"}
-
     def exchanges(self, first: bool, periodic: bool) -> list[Exchange]:
         return [Exchange(exact=True)] if periodic else []
+
+
+class WithStart(FedAvg):
+    variables = {"start": "node"}
 
     def on_round_start(self, step: Step, out: Outbox) -> None:
         out.combine(self.start, self.x)
 
 
-class FedNova(FedAvg):
+class FedNova(WithStart):
     def on_round_end(self, step: Step, out: Outbox) -> None:
         scale = sum(one.share * one.round_steps for one in step.participants) / step.round_steps
         out.combine(self.x, (self.start, 1 - scale), (self.x, scale))
 
 
-class FedAdam(FedAvg):
+class FedAdam(WithStart):
     variables = dict.fromkeys(["start", "m", "v"], "node")
 
     def server_step(self, step: Step, start: Tensor, x: Tensor, m: Tensor, v: Tensor) -> None:
@@ -39,7 +41,7 @@ class FedAdam(FedAvg):
         out.call(self.server_step, reads=[self.start], writes=[self.x, self.m, self.v])
 
 
-class Scaffold(FedAvg):
+class Scaffold(WithStart):
     variables = {"start": "node", "c": "node", "own_c": "client", "change": "node", "direction": "node"}
 
     def exchanges(self, first: bool, periodic: bool) -> list[Exchange]:

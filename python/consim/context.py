@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import contextvars
 import copy
 import inspect
 from collections.abc import Callable, Iterator, Mapping
@@ -11,12 +13,16 @@ from consim import _engine
 
 __all__ = ["Context"]
 
+_TRIAL = 2  # the steps and samples of a round in trial steps, which come before the rounds are known
+_read: contextvars.ContextVar[set[str] | None] = contextvars.ContextVar("read", default=None)
+
 
 class Context:
     """The argument that a function gets if it has a parameter `context` without a default.
 
     Functions for `step=`, `loss=` and `optimizer=` can read all attributes. Those for `model=`, `scheduler=` and
-    `rule=` serve all nodes, so they can read only `params`.
+    `rule=` serve all nodes, so they can read only `params`. In the trial steps before a run, `round_steps` and
+    `samples` are 2.
 
     A model or a loss module may also have the methods `on_round_start(self, context)` and
     `on_round_end(self, context)`. They run on each node's copy, without gradients, before a client's first local step
@@ -34,7 +40,7 @@ class Context:
     def __init__(self, params: Mapping[str, Any], rounds: Callable[[], _engine.Rounds | None] = lambda: None) -> None:
         self.params = params
         self._place: tuple[int, int, int] | None = None
-        self._rounds = rounds  # trial steps come before the rounds are known, and count as rounds of one step
+        self._rounds = rounds
 
     @property
     def node(self) -> int | None:
@@ -55,6 +61,8 @@ class Context:
     def round(self) -> int:
         """The number of rounds before this step or evaluation. A round is the algorithm's period or local epochs."""
         step, rounds = self._at(2, "round"), self._rounds()
+        if rounds is None and step > 0:
+            raise _engine.InputError("context.round is unknown, since the result doesn't record it; read context.step")
         return rounds.at(step)[0] if rounds else 0
 
     @property
@@ -67,22 +75,25 @@ class Context:
     def round_steps(self) -> int | None:
         """The number of the client's local steps in the round. It is None if `client` is."""
         turn = self._turn("round_steps")
-        return turn.round_steps if turn else None if self.client is None else 1
+        return turn.round_steps if turn else None if self.client is None else _TRIAL
 
     @property
     def samples(self) -> int | None:
         """The size of the client's training set. It is None if `client` is."""
         turn = self._turn("samples")
-        return turn.samples if turn else None if self.client is None else 1
+        return turn.samples if turn else None if self.client is None else _TRIAL
 
     def _turn(self, name: str) -> _engine.Turn | None:
         client, rounds = self._at(1, name), self._rounds()
-        return rounds.turn(client, self.step) if rounds and client >= 0 else None
+        return rounds.turn(client, self._at(2, name)) if rounds and client >= 0 else None
 
     def _at(self, index: int, name: str = "") -> int:
+        name = name or ("node", "client", "step")[index]
+        if (read := _read.get()) is not None:
+            read.add(name)
         if self._place is None:
-            name = name or ("node", "client", "step")[index]
-            raise _engine.InputError(f"context.{name} is unknown in a call for all nodes; read it in step=")
+            places = "step= or optimizer=" if name == "round" else "step="
+            raise _engine.InputError(f"context.{name} is unknown in a call for all nodes; read it in {places}")
         return self._place[index]
 
 
@@ -113,6 +124,16 @@ class Params(Mapping[str, Any]):
 
     def __deepcopy__(self, memo: Any) -> Params:
         return self
+
+
+@contextlib.contextmanager
+def _reading(names: set[str]) -> Iterator[None]:
+    """Collects the names of the attributes that this thread reads from any context."""
+    token = _read.set(names)
+    try:
+        yield
+    finally:
+        _read.reset(token)
 
 
 def keyword(function: Any, positional: int, name: str = "context", value: Any = None) -> dict[str, Any]:

@@ -220,7 +220,8 @@ class Result:
 
         tables, columns = self._read(lambda file: _columns(file, name))
         if not columns:
-            advice = '; for this one, set run.evaluate_clients = "all"' if name == "clients" else ""
+            how = '; for this one, evaluate local models, with run.evaluate_clients = "all"'
+            advice = how if name == "clients" else ""
             raise KeyError(f"{name}: {self.path} has no such table; expected one of {', '.join(tables)}{advice}")
         return pandas.DataFrame(columns)
 

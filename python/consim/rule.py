@@ -293,6 +293,15 @@ def _round_hook(rule: Rule, name: str) -> Callable[[Step, Outbox], None] | None:
     return method if is_override and not _is_helper(type(rule), name) else None
 
 
+def _meant_hook(name: str) -> str:
+    """Returns the hook of which this is another spelling, such as `begin_round`, or ""."""
+    words = set(name.split("_"))
+    if name in ROUND_HOOKS or name.startswith("_") or "round" not in words:
+        return ""
+    edges = {"start": {"start", "begin", "before"}, "end": {"end", "finish", "after"}}
+    return next((f"on_round_{edge}" for edge, spellings in edges.items() if words & spellings), "")
+
+
 def unused_round_hooks(rule: Rule) -> list[str]:
     """Returns notes on methods that look like hooks for a round, but that consim doesn't call."""
     kind, notes = type(rule), []
@@ -300,9 +309,8 @@ def unused_round_hooks(rule: Rule) -> list[str]:
     for name in sorted(names):
         if name in ROUND_HOOKS and _is_helper(kind, name):
             notes.append(f"rule: consim doesn't call {name}, since another method of the rule does")
-        elif name not in ROUND_HOOKS and not name.startswith("_") and not _is_helper(kind, name):
-            for meant in difflib.get_close_matches(name, ROUND_HOOKS, 1, 0.55):
-                notes.append(f"rule: {name} is never called; did you mean {meant}?")
+        elif (meant := _meant_hook(name)) and not _is_helper(kind, name):
+            notes.append(f"rule: {name} is never called; did you mean {meant}?")
     return notes
 
 

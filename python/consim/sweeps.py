@@ -218,7 +218,9 @@ def execute(
             parts_of({})  # reports the arguments that need custom code
         how.update(parts_of=parts_of if is_custom else None, has_model=model is not None)
         params = runs.settings(None, arguments["params"])
-        planned = _engine.Sweep(**source, **how, params=params, folder=str(folder), study=study, has_rule=rule is not None)
+        planned = _engine.Sweep(
+            **source, **how, params=params, folder=str(folder), study=study, has_rule=rule is not None
+        )
     folder.mkdir(parents=True, exist_ok=True)
     if study is not None:
         study.write_sweep()

@@ -122,17 +122,6 @@ std::vector<std::string> missing_workload(const description::Value& root) {
   return {"workload.dataset=\"given\"", "workload.model=\"given\""};
 }
 
-// Returns the override that gives a custom rule its keys. A table with `order` is one of dsgd, the
-// default, which the rule replaces later.
-std::vector<std::string> missing_kind(const description::Value& root) {
-  const description::Value* table = description::find_value(root, "algorithm");
-  if ((table != nullptr && table->get<description::Table>() == nullptr) ||
-      description::find_value(root, "algorithm.kind") != nullptr ||
-      description::find_value(root, "algorithm.order") != nullptr)
-    return {};
-  return {"algorithm.kind=\"given\""};
-}
-
 Scenario parsed(const RunRequest& request, const std::vector<std::string>& settings) {
   const std::string file = request.file.empty() ? kDictFile : request.file;
   return scenarios::parse_scenario(
@@ -191,8 +180,14 @@ std::vector<std::string> given_workload(const std::string& text, const std::stri
   return missing_workload(description::parse_document(text, file));
 }
 
-std::vector<std::string> given_algorithm(const std::string& text, const std::string& file) {
-  return missing_kind(description::parse_document(text, file));
+// A table with `order` is one of dsgd, the default, which the rule replaces later.
+std::vector<std::string> missing_kind(const description::Value& root) {
+  const description::Value* table = description::find_value(root, "algorithm");
+  if ((table != nullptr && table->get<description::Table>() == nullptr) ||
+      description::find_value(root, "algorithm.kind") != nullptr ||
+      description::find_value(root, "algorithm.order") != nullptr)
+    return {};
+  return {"algorithm.kind=\"given\""};
 }
 
 std::vector<std::string> settings_with_rule(const RunRequest& request,
@@ -320,10 +315,14 @@ run::Task task_of(const Scenario& scenario, const Given& given, const std::strin
   bool averages_buffers = false;
   for (std::size_t i = 0; i < phases_run(scenario); ++i)
     averages_buffers |= round_of(algorithm_of(scenario, i)).average_buffers;
+  const sim::OptimizerState owner = round_of(algorithm_of(scenario, 0)).optimizer_state;
+  const char* state_of_optimizer = owner == sim::OptimizerState::kFresh    ? "fresh"
+                                   : owner == sim::OptimizerState::kClient ? "client"
+                                                                           : "node";
   call(given.runner.attr("configure"), scenario.optimizer.learning_rate.peak,
        scenario.cluster.step_time.has_value(), nb::cpp_function(is_private),
        state.attributes ? nb::cast(state.has_attributes()) : nb::none(),
-       clients(scenario) > nodes(scenario.topology), averages_buffers);
+       clients(scenario) > nodes(scenario.topology), averages_buffers, state_of_optimizer);
   const bool uses_test = workload.validation_samples == 0 || given.keeps_test;
   std::string note = uses_test ? note_on_tests(scenario.run, given.task) : "";
   try {

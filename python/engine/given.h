@@ -59,7 +59,7 @@ std::vector<std::string> given_workload(const std::string& text, const std::stri
 /// repeated afterwards because the caller's may replace the workload table.
 std::vector<std::string> settings_with_workload(const RunRequest& request);
 /// Returns the overrides that give the table [algorithm] the keys of a custom rule.
-std::vector<std::string> given_algorithm(const std::string& text, const std::string& file);
+std::vector<std::string> missing_kind(const description::Value& root);
 /// Returns `settings`, followed by these overrides.
 std::vector<std::string> settings_with_rule(const RunRequest& request,
                                             std::vector<std::string> settings);

@@ -250,16 +250,13 @@ void bind_sweep(nb::module_& module) {
              bool overwrite, const run::Study* study, bool has_rule) {
             scenarios::SweepRequest sweep{.file = file, .directory = folder};
             sweep.overrides = settings_of(set);
-            sweep.complete_base = [has_model, has_rule,
-                                   own = settings_of(params)](const auto& base) {
+            sweep.complete_base = [has_model, own = settings_of(params)](const auto& base) {
               auto changes = has_model ? given_workload(base.text, base.file.string())
                                        : std::vector<std::string>();
-              if (has_rule)
-                for (std::string& one : given_algorithm(base.text, base.file.string()))
-                  changes.push_back(std::move(one));
               changes.insert(changes.end(), own.begin(), own.end());
               return changes;
             };
+            if (has_rule) sweep.complete_point = missing_kind;
             sweep.text = std::move(text);
             sweep.base_text = std::move(base_text);
             new (place) Sweep(std::move(sweep), std::move(parts_of),

@@ -134,6 +134,13 @@ void check_federated(const Scenario& scenario, const Assembly& parts) {
   if (scenario.cluster.network.server_bandwidth) check_server(scenario.cluster.network);
   for (std::size_t i = 0; parts.clients_take_turns && i < parts.phases.size(); ++i)
     check_client_variables(scenario, parts, i);
+  if (!parts.machine.learner || !parts.machine.learner->layout().has_round_hooks) return;
+  for (std::size_t i = 0; i < parts.phases.size(); ++i)
+    if (sim::is_asynchronous(rule_of(parts.phases[i].algorithm)->mixing()))
+      throw base::InputError({.key = algorithm_key(scenario, i),
+                              .what = "is asynchronous, so it has no rounds for the model's "
+                                      "on_round_start and on_round_end",
+                              .allowed = "expected a synchronous algorithm"});
 }
 
 }  // namespace consim::run

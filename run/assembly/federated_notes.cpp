@@ -27,19 +27,36 @@ class RoundNotes {
         table_(algorithm_key(scenario, index) + ".") {}
 
   std::vector<std::string> of_training() const {
-    return {period(), weights(), evaluations(), optimizer(), buffers(), variables()};
+    return {period(), weights(), evaluations(), optimizer(), buffers(), variables(), cut_rounds()};
   }
   std::vector<std::string> of_timing() const {
-    const auto idle = [&](const char* key, bool is_set) {
-      return is_set ? base::no_effect({table_ + key}, "a timing-only run doesn't train or evaluate")
-                    : "";
+    const auto untrained = [&](const char* key, bool is_set) {
+      return is_set ? idle(key, "a timing-only run doesn't train or evaluate") : "";
     };
-    return {period(), idle("weights", round_.weights == sim::ClientWeights::kSamples),
-            idle("optimizer_state", round_.optimizer_state != sim::OptimizerState::kNode),
+    // An optimizer that follows its client makes the nodes wait for each other.
+    const bool waits =
+        round_.optimizer_state == sim::OptimizerState::kClient && parts_.clients_take_turns;
+    return {period(), untrained("weights", round_.weights == sim::ClientWeights::kSamples),
+            untrained("optimizer_state",
+                      round_.optimizer_state != sim::OptimizerState::kNode && !waits),
             round_.average_buffers ? buffers() : ""};
   }
 
  private:
+  // Any key gives a rule with exact averages a server's time and traffic (sim/algorithms/round.h).
+  std::string idle(const std::string& key, const std::string& reason) const {
+    const auto own = sim::rule_of(algorithm_.rule), in_rounds = rule_of(algorithm_);
+    const bool is_changed =
+        own->exchanges({.first = true}).size() != in_rounds->exchanges({.first = true}).size() ||
+        (parts_.clients_take_turns &&
+         own->averages_for_next_clients() != in_rounds->averages_for_next_clients());
+    const bool by_length = round_.period || round_.local_epochs;
+    return base::no_effect({table_ + key}, reason) +
+           (is_changed && !by_length && !is_fedavg_
+                ? ", apart from giving the rounds FedAvg's time and traffic"
+                : "");
+  }
+
   std::string period() const {
     if (!sim::is_users_own(algorithm_.rule) || !round_.period) return "";
     const std::uint32_t own = sim::rule_of(algorithm_.rule)->period();
@@ -53,10 +70,8 @@ class RoundNotes {
   std::string weights() const {
     const std::vector<std::int64_t>& sizes = parts_.shard_sizes;
     if (round_.weights == sim::ClientWeights::kSamples)
-      return sizes.empty()
-                 ? base::no_effect({table_ + "weights"}, "no client has more samples than another")
-                 : "";
-    if (sizes.empty() || !(is_fedavg_ || round_.local_epochs)) return "";
+      return sizes.empty() ? idle("weights", "no client has more samples than another") : "";
+    if (sizes.empty() || !is_fedavg_) return "";
     const auto [least, most] = std::ranges::minmax(sizes);
     if (10 * most <= 11 * least) return "";
     return fmt::format(
@@ -95,14 +110,17 @@ class RoundNotes {
     const sim::Learner* learner = parts_.machine.learner.get();
     const bool has_state =
         optimizer_rows(parts_) > 0 || (learner != nullptr && learner->custom_optimizer());
+
     const std::string key = table_ + "optimizer_state";
     if (round_.optimizer_state != sim::OptimizerState::kNode) {
-      if (!has_state) return base::no_effect({key}, "the optimizer has no state");
+      if (!has_state) return idle("optimizer_state", "the optimizer has no state");
       if (round_.optimizer_state == sim::OptimizerState::kFresh || parts_.clients_take_turns)
         return "";
-      return base::no_effect({key}, "each node runs the same client in all rounds");
+      return idle("optimizer_state", "each node runs the same client in all rounds");
     }
-    if (!parts_.clients_take_turns || !has_state) return "";
+    if (!parts_.clients_take_turns || !has_state || learner == nullptr) return "";
+    if (const auto* custom = learner->custom_optimizer(); custom && custom->state_bytes() == 0)
+      return "";
     const bool has_key = sim::has_rounds(algorithm_.rule);
     return fmt::format(
         "{}: a sampled client inherits another client's optimizer state, such as momentum; {}",
@@ -121,15 +139,15 @@ class RoundNotes {
                        ": buffers such as batch-norm statistics stay on each node; set it to true "
                        "to average them"
                  : "";
-    if (learner == nullptr) return base::no_effect({key}, "the run builds no model");
+    if (learner == nullptr) return idle("average_buffers", "the run builds no model");
     const sim::ParameterLayout& layout = learner->layout();
     if (layout.buffers > sim::width_of(parts_.private_columns.unsent_buffers)) return "";
-    if (layout.buffers == 0) return base::no_effect({key}, "the model has no buffers");
+    if (layout.buffers == 0) return idle("average_buffers", "the model has no buffers");
     const bool has_private = layout.buffer_owners.empty() ||
                              std::ranges::count(layout.buffer_owners, sim::StateOwner::kModel) > 0;
-    return base::no_effect(
-        {key}, has_private ? "all buffers are private"
-                           : "the model has no buffers besides its attributes and frozen parts");
+    return idle("average_buffers",
+                has_private ? "all buffers are private"
+                            : "the model has no buffers besides its attributes and frozen parts");
   }
 
   // Names the rule's variables that differ between clients, but stay on the node.
@@ -150,6 +168,24 @@ class RoundNotes {
         is_custom ? "rule" : "algorithm", base::joined(names, ", "),
         is_custom ? "; declare each as a \"client\" or a \"node\" variable"
                   : ", since they stay on the node");
+  }
+
+  std::string cut_rounds() const {
+    const sim::Learner* learner = parts_.machine.learner.get();
+    const bool is_custom = sim::is_users_own(algorithm_.rule) && round_ != sim::RoundConfig{};
+    if (!is_custom && !(learner != nullptr && learner->layout().has_round_hooks)) return "";
+    if (algorithm_.quorum < 1)
+      return table_ +
+             "quorum: a client that misses the average never ends its round, so on_round_end isn't "
+             "called for it";
+    for (const sim::Rounds::Span& span : parts_.rounds->config().spans)
+      if (span.start > parts_.phases[index_].start && span.start <= parts_.end_of(index_) &&
+          span.start < parts_.plan.steps && parts_.rounds->at(span.start - 1).end != span.start)
+        return fmt::format(
+            "{}period: a change of the algorithm or the members cuts round {} short at step {}, "
+            "without on_round_end or its last exchange",
+            table_, parts_.rounds->at(span.start - 1).number, span.start);
+    return "";
   }
 
   const Assembly& parts_;

@@ -30,15 +30,23 @@ class SentVariables {
   bool has_buffers() const { return (sent_ & variables_.buffers()).size() > 0; }
   /// Returns the name of a variable other than x that is sent with this parameter, or "".
   std::string carrier_of(const sim::ParameterBlock& block) const {
+    return first_with(sent_.without(variables_.buffers() | sim::kModel), block);
+  }
+  /// Returns the name of a variable that stays on the node and covers this parameter, or "".
+  std::string keeper_of(const sim::ParameterBlock& block) const {
+    return first_with(rule_->variables().without(variables_.of_clients()), block);
+  }
+
+ private:
+  std::string first_with(sim::VariableSet some, const sim::ParameterBlock& block) const {
     std::string name;
-    sent_.without(variables_.buffers() | sim::kModel).for_each([&](sim::Variable one) {
+    some.for_each([&](sim::Variable one) {
       const auto* declared = std::get_if<sim::DeclaredSize>(variables_.compression(one));
       if (declared == nullptr || declared->selects(block.name)) name = variables_.name(one);
     });
     return name;
   }
 
- private:
   sim::Variables variables_;
   std::unique_ptr<const sim::Rule> rule_;
   sim::VariableSet sent_;
@@ -110,6 +118,22 @@ std::string unsent_note(const Scenario& scenario, const Assembly& parts, std::si
       sim::has_rounds(phase.algorithm.rule) ? advice + ", or else set " + key : advice);
 }
 
+// The average of x leaves private parameters alone, but the rule's own operations don't.
+std::string server_step_note(const Scenario& scenario, const Assembly& parts, std::size_t i) {
+  const SentVariables sent(parts.phases[i]);
+  if (!sent.has_model() || !(parts.clients_take_turns || sent.rule().averages_for_next_clients()))
+    return "";
+  for (const sim::ParameterBlock& block : parts.machine.learner->layout().blocks)
+    if (scenario.cluster.client_state.has(block))
+      if (const std::string keeper = sent.keeper_of(block); !keeper.empty())
+        return fmt::format(
+            "{}: the rule's operations also act on the private {}, and its variable {} stays on "
+            "the "
+            "node; a server step must skip private parameters, as out.call can with by_name=True",
+            kTensorsKey, block.name, keeper);
+  return "";
+}
+
 std::string attributes_note(const Scenario& scenario, const Assembly& parts) {
   const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
   const bool is_sampled = parts.clients_take_turns && !scenario.run.timing_only;
@@ -165,6 +189,9 @@ std::vector<std::string> private_state_notes(const Scenario& scenario, const Ass
   if (parts.clients_take_turns && !scenario.run.timing_only)
     for (std::size_t i = 0; i < parts.phases.size(); ++i)
       notes.push_back(unsent_note(scenario, parts, i));
+  if (!parts.private_columns.parameters.empty() && !scenario.run.timing_only)
+    for (std::size_t i = 0; i < parts.phases.size(); ++i)
+      notes.push_back(server_step_note(scenario, parts, i));
   if (const sim::Learner* learner = parts.machine.learner.get())
     if (const auto pattern = unmatched_pattern(scenario.cluster.client_state, learner->layout()))
       notes.push_back(

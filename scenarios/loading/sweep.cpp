@@ -194,12 +194,13 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
         of_trials_(of == Of::kTrials),
         choices_(request.choices),
         only_(request.only),
+        complete_point_(request.complete_point),
         sweep_(parse_sweep(sweep.text, file_.string())),
         problems_(file_.string()) {
     const NamedText base = named_base(request);
     base_ = base.file;
     document_ = parse_document(base.text, base_.string());
-    if (request.complete_base) change_base(request.complete_base(base));
+    if (request.complete_base) complete(document_, request.complete_base(base));
     for (std::size_t i = 1; i <= request.overrides.size(); ++i)
       override_sources_.push_back(fmt::format("--set[{}]", i));
     Report report(override_sources_);
@@ -302,10 +303,10 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     return some;
   }
 
-  void change_base(const std::vector<std::string>& changes) {
+  void complete(Value& root, const std::vector<std::string>& changes) const {
     Report report(std::vector<std::string>(changes.size() + 1, base_.string()));
     for (const Change& change : read_overrides(changes, 0, report))
-      apply_change(document_, placed(change, 0), report);
+      apply_change(root, placed(change, 0), report);
     report.throw_if_any();
   }
 
@@ -372,7 +373,6 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     sources.insert(sources.end(), override_sources_.begin(), override_sources_.end());
     return sources;
   }
-  Report report(const Draft& draft) const { return Report(sources(draft)); }
 
   // Returns the base scenario's document with all of the point's changes applied.
   Value document(const Draft& draft, Report& report) const {
@@ -391,13 +391,14 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
                           kFirstAxis + static_cast<int>(i)),
                    report);
     }
+    if (complete_point_) complete(root, complete_point_(root));
     move_keys(root, moved_scenario_keys(), report);
     put_references(root, draft, report);
     return root;
   }
 
   Scenario scenario(const Draft& draft) {
-    Report report = this->report(draft);
+    Report report(sources(draft));
     const Value root = document(draft, report);
     Scenario scenario =
         read_scenario(root, {.file = base_.string(), .directory = base_.parent_path()}, report);
@@ -410,7 +411,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
   }
 
   base::Problem place_of(const Draft& draft, const std::string& key) const {
-    Report report = this->report(draft);
+    Report report(sources(draft));
     const Place place = find_place(document(draft, report), key);
     return {.file = sources(draft)[static_cast<std::size_t>(place.source)],
             .line = place.line,
@@ -503,6 +504,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
   bool of_trials_;
   Choices choices_;
   std::vector<std::string> only_;
+  decltype(SweepRequest::complete_point) complete_point_;
   std::vector<Change> overrides_;
   std::vector<std::string> override_sources_;
   SweepText sweep_;

@@ -137,6 +137,8 @@ struct SweepRequest {
   std::optional<std::string> text = {}, base_text = {};
   /// Returns "key=value" changes that complete the base, before the sweep changes anything.
   std::function<std::vector<std::string>(const NamedText& base)> complete_base = {};
+  /// Likewise for the document of each point, after all changes.
+  std::function<std::vector<std::string>(const description::Value& point)> complete_point = {};
 };
 
 /// Expands a sweep to its points. Parses one scenario per point, about 1 ms each. `notes` works as

@@ -428,6 +428,27 @@ Format<NetworkConfig> network() {
   return table(fields, {.section = true});
 }
 
+Fields<ClusterConfig> client_keys() {
+  return Fields<ClusterConfig>()
+      .add(&ClusterConfig::clients,
+           optional(integer<int>(1, topologies::kMaxNodes), "one per node"),
+           {.name = "clients",
+            .doc =
+                "total number of clients for client sampling (partial participation) in federated "
+                "learning. Each client has its own data shard. After each periodic exchange of the "
+                "algorithm, one client per node is sampled and receives the model"})
+      .add(&ClusterConfig::participants,
+           list_of(list_of(integer<int>(0, topologies::kMaxNodes - 1))),
+           {.name = "participants",
+            .doc = "the clients of each round, instead of sampled ones: for each round, a list "
+                   "with the client of each node; it is repeated if the run has more rounds",
+            .default_text = "sampled uniformly"})
+      .add(&ClusterConfig::client_state, sim::PrivateState::format(),
+           {.name = "client_state",
+            .doc = "the part of the model that belongs to each client, as in FedBN or FedPer; with "
+                   "client sampling, it follows the client from node to node"});
+}
+
 }  // namespace
 
 Format<ClusterConfig> cluster_format() {
@@ -474,23 +495,7 @@ Format<ClusterConfig> cluster_format() {
                    "losses, consensus distances and evaluations cover only the honest nodes. With "
                    "more `clients` than nodes, clients are Byzantine instead, and metrics cover "
                    "all nodes"})
-      .add(&ClusterConfig::clients,
-           optional(integer<int>(1, topologies::kMaxNodes), "one per node"),
-           {.name = "clients",
-            .doc =
-                "total number of clients for client sampling (partial participation) in federated "
-                "learning. Each client has its own data shard. After each periodic exchange of the "
-                "algorithm, one client per node is sampled and receives the model"})
-      .add(&ClusterConfig::participants,
-           list_of(list_of(integer<int>(0, topologies::kMaxNodes - 1))),
-           {.name = "participants",
-            .doc = "the clients of each round, instead of sampled ones: for each round, a list "
-                   "with the client of each node; it is repeated if the run has more rounds",
-            .default_text = "sampled uniformly"})
-      .add(&ClusterConfig::client_state, sim::PrivateState::format(),
-           {.name = "client_state",
-            .doc = "the part of the model that belongs to each client, as in FedBN or FedPer; with "
-                   "client sampling, it follows the client from node to node"})
+      .append(client_keys())
       .add(&ClusterConfig::network, network(),
            {.name = "network",
             .doc = "the simulated network: latency, bandwidth, contention and message loss"});

@@ -31,7 +31,8 @@ class InRounds final : public Rule {
         has_server_(suits_server(*rule_)) {
     const auto has_model = [](const Exchange& one) { return one.variables.has(kModel); };
     adds_opening_ =
-        has_server_ && std::ranges::any_of(rule_->exchanges({.periodic = true}), has_model) &&
+        has_server_ && rule_->variables().size() == 0 &&
+        std::ranges::any_of(rule_->exchanges({.periodic = true}), has_model) &&
         std::ranges::none_of(rule_->exchanges({true, period_ == 1}), is_opening_average);
   }
 

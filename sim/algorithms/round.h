@@ -10,9 +10,9 @@
 // With `average_buffers`, the model's buffers travel with the round's last exchange.
 //
 // If any of this is set for a rule that has only exact averages, its rounds are those of a server,
-// as in FedAvg: an average also delivers the model to the next clients, and if it is one of x, a
-// further one precedes the first round. A rule that only averages x then equals FedAvg bitwise, in
-// its time and traffic too.
+// as in FedAvg: an average also delivers the model to the next clients. A rule that averages x and
+// has no variables also gets FedAvg's average before the first round, and so equals it bitwise, in
+// its time and traffic too. Other rules don't, since they may keep their models apart on purpose.
 //
 //   const RoundConfig round{.period = 20, .average_buffers = true};
 //   if (!refused_round(*rule, round)) rule = in_rounds(std::move(rule), round, variables);

@@ -82,4 +82,6 @@ def mean(values):
 
 def assert_state(found, expected):
     for key, value in expected.items():
-        torch.testing.assert_close(found[key], value, rtol=0, atol=TOLERANCE, msg=lambda text, key=key: f"{key}: {text}")
+        torch.testing.assert_close(
+            found[key], value, rtol=0, atol=TOLERANCE, msg=lambda text, key=key: f"{key}: {text}"
+        )

@@ -95,7 +95,10 @@ def ditto(batches):
     for data in rounds(batches):
 
         def loss(model, x, y, w=vector(server)):  # noqa: B008
-            return F.cross_entropy(model(x), y) + 0.05 * (torch.cat([*map(torch.flatten, model.parameters())]) - w).square().sum()
+            return (
+                F.cross_entropy(model(x), y)
+                + 0.05 * (torch.cat([*map(torch.flatten, model.parameters())]) - w).square().sum()
+            )
 
         personal.update({i: trained(personal[i], own, loss) for i, own in data.items()})
         server = with_vector(MODEL, mean({i: vector(trained(server, own)) for i, own in data.items()}))

@@ -215,6 +215,7 @@ class FormerNames(unittest.TestCase):
 
     def test_no_existing_rule_can_have_a_method_named_like_a_new_hook(self):
         gained = {name for name in vars(consim.Rule) if not name.startswith("_")} - set(rule_module._RESERVED)
+        gained -= set(rule_module.ROUND_HOOKS)  # test_rounds.py shows that such methods keep their own purpose
         self.assertEqual(gained, set(rule_module._NEW_HOOKS))
         for name in gained:
             self.assertTrue(difflib.get_close_matches(name, rule_module._RESERVED, 1, 0.75), name)

@@ -6,7 +6,7 @@ import unittest
 
 import torch
 import torch.nn.functional as F
-from federation import COHORTS, SIZES, assert_state, batches_of, mean, run, trained
+from federation import COHORTS, SIZES, Average, assert_state, batches_of, mean, run, trained
 from torch import nn
 
 torch.manual_seed(0)
@@ -101,3 +101,14 @@ class Ownership(unittest.TestCase):
                     value.copy_(mean({client: state[key] for client, state in states.items()}))
         found = run(keys_for(None, True), model=model).state_dict()
         assert_state(found, {key: one for key, one in server.state_dict().items() if "num_batches" not in key})
+
+    def test_a_frozen_buffer_that_changes_late_is_named(self):
+        def step(model, batch, context):
+            if model.training and context.round > 1:
+                model.teacher.running_mean += 1
+            model.teacher.eval()
+            return nn.functional.cross_entropy(model.net(batch[0]), batch[1])
+
+        model = nn.ModuleDict({"net": nn.Linear(4, 3), "teacher": nn.BatchNorm1d(4).requires_grad_(False).eval()})
+        notes = "\n".join(run(model=model, step=step, rule=Average).notes)
+        self.assertIn("inherits the model's attributes teacher.running_mean from", notes)

@@ -12,8 +12,21 @@ import interruption
 import torch
 import torch.nn.functional as F
 from environment import DEVICE
-from federation import BATCH, COHORTS, EPOCHS, MODEL, SIZES, Average, assert_state, batches_of, mean, run, trained
-from federation import vector, with_vector
+from federation import (
+    BATCH,
+    COHORTS,
+    EPOCHS,
+    MODEL,
+    SIZES,
+    Average,
+    assert_state,
+    batches_of,
+    mean,
+    run,
+    trained,
+    vector,
+    with_vector,
+)
 from schema_cases import changed
 from torch import nn
 
@@ -23,6 +36,12 @@ STEPS = [EPOCHS * math.ceil(size / BATCH) for size in SIZES]
 NORMED = nn.Sequential(nn.BatchNorm1d(4), nn.Linear(4, 3))
 PUBLISHED = {"algorithm.optimizer_state": "fresh", "algorithm.average_buffers": True, "optimizer.momentum": 0.9}
 QUADRATIC = {"topology": {"family": "ring", "nodes": 4}, "workload": {"dataset": "quadratic", "dimension": 4}}
+
+CHURN = {
+    "cluster.members": {"kind": "scheduled", "list": [{"node": 3, "from": 6}]},
+    "workload.heterogeneity": 1.0,
+    "run": {"steps": 16, "record_every_steps": 1},
+}
 
 
 def quadratic(keys, **arguments):
@@ -140,6 +159,41 @@ class SameProtocol(unittest.TestCase):
         self.assertNotIn("inherits", "\n".join(quadratic(fresh).notes))
         self.assertIn("inherits the buffer 0.running_mean", "\n".join(run(model=NORMED, rule=Average).notes))
 
+    def test_a_key_does_not_average_the_models_that_a_rule_keeps_apart(self):
+        class Halfway(Average):
+            variables, period = ("own",), 4
+
+            def on_round_end(self, step, out):
+                out.combine(self.own, self.x)
+
+            def mixed(self, step, exchange, out):
+                out.combine(self.x, (self.x, 0.5), (self.own, 0.5))
+
+        plain, keyed = (quadratic({**CHURN, **keys}, rule=Halfway) for keys in ({}, {"algorithm.period": 4}))
+        self.assertTrue(plain.steps.consensus_distance.equals(keyed.steps.consensus_distance))
+        self.assertIn("cuts round 1 short at step 6", "\n".join(keyed.notes))
+
+    def test_a_key_that_only_changes_the_traffic_says_so(self):
+        keys = {"algorithm": {"kind": "local_sgd", "exact": True, "weights": "samples"}, "run.steps": 20}
+        self.assertIn("apart from giving the rounds FedAvg's time", "\n".join(quadratic(keys).notes))
+
+    def test_a_rule_with_a_server_step_is_told_of_private_parameters(self):
+        class Server(Average):
+            variables = {"momentum": "node"}
+
+        keys = {"cluster.client_state.tensors": ["1.bias"]}
+        self.assertIn("also act on the private 1.bias", "\n".join(run(keys, rule=Server).notes))
+        self.assertNotIn("private", "\n".join(run(keys, rule=Average).notes))
+
+    def test_a_sweep_may_replace_the_table_of_a_rule(self):
+        with tempfile.TemporaryDirectory() as folder, warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            axes = {"algorithm": [{"period": 2}, {"period": 3}]}
+            scenario = changed(QUADRATIC, {"run.rounds": 2})
+            consim.sweep(scenario, rule=Average, axes=axes, output_dir=folder, progress=False)
+            found = [consim.open_result(path).steps.step.iloc[-1] for path in pathlib.Path(folder).glob("*.h5")]
+        self.assertEqual(sorted(found), [4, 6])
+
     def test_a_sweep_varies_the_keys_of_a_rule(self):
         with tempfile.TemporaryDirectory() as folder:
             scenario = changed(QUADRATIC, {"run.rounds": 4})
@@ -243,7 +297,12 @@ class Visibility(unittest.TestCase):
 
         def step(model, batch, context):
             if model.training:
-                seen[context.client, context.step] = context.round, context.round_step, context.round_steps, context.samples
+                seen[context.client, context.step] = (
+                    context.round,
+                    context.round_step,
+                    context.round_steps,
+                    context.samples,
+                )
             elif context.client is None:
                 evaluated.add((context.round, context.round_step))
             return F.cross_entropy(model(batch[0]), batch[1])
@@ -262,7 +321,9 @@ class Visibility(unittest.TestCase):
                 self.start = vector(self)
 
             def on_round_end(self, context):
-                nn.utils.vector_to_parameters(self.start + (vector(self) - self.start).clamp(-0.02, 0.02), self.parameters())
+                nn.utils.vector_to_parameters(
+                    self.start + (vector(self) - self.start).clamp(-0.02, 0.02), self.parameters()
+                )
 
         batches, x = batches_of(), vector(MODEL)
         for number, cohort in enumerate(COHORTS):
@@ -290,7 +351,52 @@ class Visibility(unittest.TestCase):
             def begin_round(self, step, out):
                 raise AssertionError
 
-        result, notes = run(model=Model(*MODEL), rule=Helped), ("call on_round_start", "call on_round_end", "begin_round is")
+        result, notes = (
+            run(model=Model(*MODEL), rule=Helped),
+            ("call on_round_start", "call on_round_end", "begin_round is"),
+        )
         assert_state(result.state_dict(), run(rule=Average).state_dict())
         for note in notes:
             self.assertIn(note, "\n".join(result.notes))
+
+    def test_hooks_that_cannot_run_are_reported(self):
+        class Hooked(nn.Sequential):
+            def on_round_end(self, context):
+                pass
+
+            def on_round_begin(self, context):
+                raise AssertionError
+
+        notes = "\n".join(run({"algorithm.kind": "fedavg", "algorithm.quorum": 0.5}, model=Hooked(*MODEL)).notes)
+        self.assertIn("never ends its round", notes)
+        self.assertIn("on_round_begin; did you mean on_round_start?", notes)
+        keys = {"algorithm": {"kind": "ad_psgd"}, "cluster": {}, "topology.nodes": len(SIZES), "run": {"steps": 4}}
+        with self.assertRaisesRegex(consim.InputError, "no rounds for the model's on_round_start"):
+            run(keys, model=Hooked(*MODEL))
+
+    def test_the_memory_rehearsal_gives_every_node_a_share(self):
+        class Dividing(Average):
+            def on_round_end(self, step, out):
+                out.combine(self.x, (self.x, 1 / (step.share * len(step.participants))))
+
+        with tempfile.TemporaryDirectory() as folder:
+            self.assertEqual(quadratic({**CHURN, "run.scratch": folder}, rule=Dividing).status, "complete")
+
+    def test_a_later_evaluation_sees_the_last_round(self):
+        def step(model, batch, context):
+            ramp = context.round_step / (context.round_steps - 1) if model.training else 1
+            return F.cross_entropy(model(batch[0]), batch[1]) * (ramp + context.round)
+
+        result, data = run(step=step, rule=Average), (federation.X, federation.Y)
+        scores = consim.evaluate(result, model=MODEL, step=step, train=data, test=data, threads=1)
+        self.assertAlmostEqual(scores["test_loss"], result.evaluations.test_loss.iloc[-1], places=5)  # float32
+
+    def test_an_optimizer_that_reads_the_round_must_be_fresh(self):
+        def optimizer(model, context):
+            return torch.optim.SGD(model.parameters(), 0.05 * 0.5**context.round)
+
+        for state in ("fresh", "client", "node"):
+            keys = {"algorithm.optimizer_state": state, "optimizer": {}}
+            notes = "\n".join(run(keys, rule=Average, optimizer=optimizer).notes)
+            self.assertEqual("reads context.round" in notes, state != "fresh")
+            self.assertNotIn("inherits", notes)  # plain SGD has no state

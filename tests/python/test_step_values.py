@@ -208,6 +208,10 @@ class Denominator(unittest.TestCase):
         numpy.testing.assert_allclose(result.evaluations.mean_model_gradient_norm.iloc[-1], norm, TOLERANCE)
 
     def test_it_must_be_one_number_from_zero(self):
-        for given in (-1, float("nan"), torch.ones(2), "3"):
+        for given in (-1, float("nan")):
             with self.subTest(given=given), self.assertRaisesRegex(consim.InputError, "denominator"):
                 run(lambda model, batch, given=given: {**returning(model, batch), "denominator": given})
+
+    def test_an_entry_of_that_name_that_is_no_number_gets_a_note(self):
+        result = run(lambda model, batch: {**returning(model, batch), "denominator": torch.ones(2)})
+        self.assertIn("denominator isn't recorded, since it has the shape [2]", "\n".join(result.notes))

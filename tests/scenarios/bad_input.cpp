@@ -186,7 +186,8 @@ const WrongKeys kUnknown[] = {
     {RING QUADRATIC "[cluster]\nfaults = []",
      "f.toml:7:1: cluster.faults: unknown key; expected one of device, precision, step_time, "
      "message_size, "
-     "jitter, stragglers, outages, members, attackers, clients, client_state, network"},
+     "jitter, stragglers, outages, members, attackers, clients, participants, client_state, "
+     "network"},
     {"[topology]\nfamly = 'ring'\nnodes = 4\n" QUADRATIC,
      "f.toml:2:1: topology.famly: unknown key; did you mean \"family\"?"},
     {"[topology]\nnodes = 4\n" QUADRATIC,
@@ -224,8 +225,9 @@ const WrongKeys kUnknown[] = {
      "f.toml:8:1: algorithm.order: unknown key with kind = \"allreduce\"; expected one of kind, "
      "average, quorum, grace; order goes with kind = \"dsgd\", \"sgp\""},
     {RING QUADRATIC "[run]\nepoch = 3",
-     "f.toml:7:1: run.epoch: unknown key; expected one of epochs, steps, evaluate_every_epochs, "
-     "evaluate_every_steps, record_every_steps, "
+     "f.toml:7:1: run.epoch: unknown key; expected one of epochs, steps, rounds, "
+     "evaluate_every_epochs, "
+     "evaluate_every_steps, evaluate_every_rounds, record_every_steps, "
      "checkpoint_every_epochs, checkpoint_every_steps, train_samples_evaluated, "
      "test_samples_evaluated, "
      "evaluation_batch_size, batch_norm_statistics, "
@@ -386,8 +388,9 @@ BOOST_AUTO_TEST_CASE(all_problems_come_in_one_report_by_position) {
       "f.toml:1:8: seed: found 1.5; expected an integer >= 0\n"
       "f.toml:3:9: run.steps: found 0; expected an integer from 1 to 4294967295\n"
       "f.toml:6:9: topology.nodes: found 0; expected an integer from 1 to 16777216\n"
-      "--set[1]:1:1: run.x: unknown key; expected one of epochs, steps, evaluate_every_epochs, "
-      "evaluate_every_steps, record_every_steps, checkpoint_every_epochs, "
+      "--set[1]:1:1: run.x: unknown key; expected one of epochs, steps, rounds, "
+      "evaluate_every_epochs, "
+      "evaluate_every_steps, evaluate_every_rounds, record_every_steps, checkpoint_every_epochs, "
       "checkpoint_every_steps, train_samples_evaluated, "
       "test_samples_evaluated, evaluation_batch_size, batch_norm_statistics, "
       "evaluate_local_models, evaluate_clients, evaluate_before_mixing, local_samples, "

@@ -256,6 +256,7 @@ outages = { kind = "none" }
 members = { kind = "all" }
 attackers = { kind = "none" }
 # clients: one per node
+participants = []
 client_state = { tensors = [] }
 
 [cluster.network]
@@ -320,8 +321,10 @@ mixing_scale = { value = 1.0, minimum = 0.1, power = 3.0 }
 [run]
 epochs = 1
 # steps: epochs are given instead
+# rounds: epochs or steps are given instead
 evaluate_every_epochs = 1
 # evaluate_every_steps: evaluate_every_epochs applies
+# evaluate_every_rounds: another interval applies
 record_every_steps = 1
 checkpoint_every_epochs = 0
 # checkpoint_every_steps: checkpoint_every_epochs applies

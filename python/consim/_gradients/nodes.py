@@ -48,7 +48,7 @@ class LocalNodes:
     def __init__(
         self, replicas: Replicas, precision: Precision, optimizer: Optimizer | None, client_state: ClientState
     ) -> None:
-        self._replicas, self._attributes, self._client_state = replicas, replicas.attributes, client_state
+        self._replicas, self._attributes, self.client_state = replicas, replicas.attributes, client_state
         self._modes, self._optimizer = precision.step, optimizer
         self.made: dict[int, Replica] = {}
         self.locks: dict[int, Any] = collections.defaultdict(threading.Lock)
@@ -64,13 +64,13 @@ class LocalNodes:
                     self._optimizer.attach(self.made[node], rows, seed + 1)
         elif (last := self.made[node].context._place) and self._hands_over(last, rows.choice):
             with self._modes():
-                self._client_state.check_hand_over(self.made[node])
+                self.client_state.check_hand_over(self.made[node])
         self.made[node].context._place = rows.choice[:3]
         return self.made[node]
 
     def _hands_over(self, last: tuple[int, int, int], choice: Choice) -> bool:
         """Whether the node has another client since its last call, or has averaged its buffers."""
-        rounds = self._replicas.common.rounds if self._client_state.averages_buffers else None
+        rounds = self._replicas.common.rounds if self.client_state.averages_buffers else None
         return last[1] != choice.client or bool(rounds and rounds.at(last[2])[0] != rounds.at(choice.steps)[0])
 
     def call_round_hook(self, rows: Rows, name: str, seed: int) -> None:
@@ -210,7 +210,9 @@ class Nodes:
     def call_round_hook(self, is_end: bool, node: int, step: int, x: Any, buffers: Any) -> None:
         assert self._replicas.common.rounds is not None
         client = self._replicas.common.rounds.client(node, step)
-        seed = int(numpy.random.SeedSequence([self._seed, client, step, is_end]).generate_state(1, numpy.uint64)[0]) >> 2
+        seed = (
+            int(numpy.random.SeedSequence([self._seed, client, step, is_end]).generate_state(1, numpy.uint64)[0]) >> 2
+        )
         rows = Rows(x, buffers, _NO_ROW, Choice(node, client, step, is_own=True))
         self._hosts.host_of(node).call_round_hook(rows, round_hooks.END if is_end else round_hooks.START, seed)
 

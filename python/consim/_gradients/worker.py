@@ -127,6 +127,8 @@ class Worker:
         """Scores a batch of `source` (Batches.plain). The first batch of a test set resets the custom metrics."""
         rows, meter = Rows.of(arrays), None if source == "train" else self._meter
         keep_averaged(self._evaluated_model, rows, source, is_first)
+        if is_first and self.nodes:
+            self.nodes.client_state.check_row(self.replicas.first, rows.state, self.replicas.initial_state)
 
         def score(replica: Replica, found: scoring.Forward) -> tuple[scoring.Score, Any]:
             with self.precision.forward(), torch.no_grad():

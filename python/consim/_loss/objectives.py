@@ -92,7 +92,8 @@ class StepObjective(Objective):
         parts = {name: _part(found, name, None) for name in ("logits", "targets", "denominator")}
         given = parts["denominator"]
         if not (given is None or isinstance(given, numbers.Real) or (isinstance(given, Tensor) and given.numel() == 1)):
-            raise _engine.InputError(_DENOMINATOR.format(_kind(given)))
+            parts["denominator"] = None  # an entry with another purpose, which gets the note of any other value
+            step_values.log({"denominator": given})
         step_values.report_returned(found)
         return {"loss": loss.reshape(()), **parts}
 

@@ -10,6 +10,7 @@ import enum
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
+import numpy
 from torch import nn
 
 from consim import _engine
@@ -44,6 +45,7 @@ class Kinds:
     def __init__(self, replica: Replica) -> None:
         self._modules, self._trained = replica.inside.modules, set(map(id, replica.parameters.tensors))
         self._registered: dict[tuple[int, str], Kind] = {}
+        self._frozen: set[int] = set()
         self._add(replica.model, is_frozen=False)
         if (loss := reach.loss_module(replica.loss)) is not None:
             self._add(loss, self._is_frozen(loss))
@@ -53,12 +55,16 @@ class Kinds:
             return Kind.PLAIN
         return self._registered.get((id(self._modules[slot.container.module]), slot.key), Kind.FROZEN)
 
+    def is_frozen(self, slot: reach.Slot) -> bool:
+        return id(self._modules.get(slot.container.module)) in self._frozen
+
     def _is_frozen(self, module: nn.Module) -> bool:
         own = set(map(id, module.parameters()))
         return bool(own) and own.isdisjoint(self._trained)
 
     def _add(self, module: nn.Module, is_frozen: bool) -> None:
         kind = Kind.BUFFER if not is_frozen else Kind.STATISTICS if module.training else Kind.FROZEN
+        self._frozen.update([id(module)] * is_frozen)
         for key in module._buffers.keys():  # noqa: SIM118 - TorchScript's has no iterator
             self._registered.setdefault((id(module), key), kind)
         for child in module.children():
@@ -72,6 +78,7 @@ class ClientState(NamedTuple):
     moves_attributes: bool | None = None  # None if their owner isn't declared
     samples_clients: bool = False
     averages_buffers: bool = False
+    optimizer_state: str = "node"
 
     def owners(self, replica: Replica) -> list[Owner]:
         """Returns the owner of each block of the row."""
@@ -103,7 +110,8 @@ class ClientState(NamedTuple):
         for slot in changed:
             kind = kinds.of(slot)
             in_row = slot.name in state.entries if kind is Kind.PLAIN else state.carries(slot.name)
-            if not (in_row and self.is_private(slot.name)):
+            is_mode = slot.key == "training" and kinds.is_frozen(slot)  # as after teacher.eval()
+            if not (is_mode or (in_row and self.is_private(slot.name))):
                 found[slot.name] = kind if in_row else Kind.LOOSE if kind is Kind.BUFFER else Kind.FROZEN  # it stays
 
         def of(*wanted: Kind) -> list[str]:
@@ -119,13 +127,41 @@ class ClientState(NamedTuple):
         if self.averages_buffers and (names := of(Kind.PLAIN)):
             note(f"algorithm.average_buffers: averages the attributes {_listed(names)} too; if not wanted, {advice}")
         kept = of(Kind.FROZEN) if self.averages_buffers else of(Kind.FROZEN, Kind.PLAIN)
-        if self.samples_clients and (names := kept + of(Kind.LOOSE)):
+        self._note_kept(kept + (of(Kind.LOOSE) if self.samples_clients else []), note)
+
+    def _note_kept(self, names: list[str], note: Callable[[str], None]) -> None:
+        if names and self.samples_clients:
             note(
                 f"cluster.clients: a sampled client inherits the model's attributes {_listed(names)} from another "
-                f"client; {advice}"
+                f'client; set {_KEY} to "client" or "node"'
             )
-        elif kept:
-            note(f"algorithm.average_buffers: the attributes {_listed(kept)} are no buffers, and stay on each node")
+        elif names:
+            note(f"algorithm.average_buffers: the attributes {_listed(names)} are no buffers, and stay on each node")
+
+    def check_row(self, first: Replica, row: numpy.ndarray, initial: numpy.ndarray) -> None:
+        """Names the frozen parts that have changed in an evaluated row, although no trial step changed them."""
+        if self.moves_attributes is not None or not (self.samples_clients or self.averages_buffers):
+            return
+        kinds, named = Kinds(first), first.findings.named
+        late = [
+            name
+            for name, one in first.state.entries.items()
+            if name not in named and kinds.of(one.slot) is Kind.FROZEN and not self.is_private(name)
+            if not numpy.allclose(row[one.whole], initial[one.whole], rtol=1e-6, atol=0, equal_nan=True)  # it is a mean
+        ]
+        named.update(late)
+        self._note_kept(late, first.findings.note)
+
+    def note_stale_context(self, reads: set[str], note: Callable[[str], None]) -> None:
+        """Names what the function for `optimizer=` has read, if it isn't called again when that changes."""
+        stale = set() if self.optimizer_state == "fresh" else {"round", "step"}
+        if self.optimizer_state == "node" and self.samples_clients:
+            stale |= {"client", "samples", "round_steps"}
+        for name in sorted(reads & stale)[:1]:
+            note(
+                f"optimizer: the function reads context.{name}, but each {self.optimizer_state} keeps its first "
+                'optimizer; to get a new one in every round, set algorithm.optimizer_state = "fresh"'
+            )
 
     def check_hand_over(self, replica: Replica) -> None:
         """Reports what a round leaves behind in its node's replica, which must not be active."""

@@ -10,6 +10,7 @@ from torch import nn
 
 from consim._state import reach
 from consim.context import Context, keyword
+from consim.rule import _meant_hook
 
 START, END = "on_round_start", "on_round_end"
 
@@ -34,6 +35,13 @@ def exist(replica: Parts, note: Callable[[str], None]) -> bool:
     methods = [(name, bool(keyword(one, 0))) for name in (START, END) for one in _methods(replica, name)]
     for name in (name for name, is_hook in methods if not is_hook):
         note(f"model: consim doesn't call {name}, since it has no parameter `context` without a default")
+    for name in dir(type(replica.model)):
+        if (
+            (hook := _meant_hook(name))
+            and callable(method := getattr(replica.model, name, None))
+            and keyword(method, 0)
+        ):
+            note(f"model: consim doesn't call {name}; did you mean {hook}?")
     return any(is_hook for _, is_hook in methods)
 
 

@@ -65,6 +65,7 @@ class Runner(Protocol):
         moves_attributes: bool | None,
         samples_clients: bool,
         averages_buffers: bool,
+        optimizer_state: str,
         /,
     ) -> None: ...
     def keep_state(self, shapes: Mapping[str, Sequence[int]], /) -> None: ...

@@ -197,6 +197,7 @@ class Training:
                 self._plan = runner.plan = self._choose_plan(settings)
         self.uses_kernels, self._reserved = self._plan.uses_kernels, 0
         if self.optimizer:
+            runner.client_state.note_stale_context(self.optimizer.reads, findings.note)
             self._reserved = choice.place_optimizer(self.optimizer, self.replicas.first, settings.nodes)
             for note in [] if runner.has_step_time else self.optimizer.unknown:
                 findings.note(note)

@@ -42,7 +42,9 @@ def read_batch(training: Setup, size: int) -> Batch:
     return batch
 
 
-def train_node(training: Setup, optimizer: Optimizer | None, batch: Batch, holds_rows: bool, owners: ClientState) -> None:
+def train_node(
+    training: Setup, optimizer: Optimizer | None, batch: Batch, holds_rows: bool, owners: ClientState
+) -> None:
     """Takes a round of two steps as a node would, and records what they change."""
     replicas, findings = training.replicas, training.replicas.findings
     worker, rows = Worker(training), replicas.initial_rows()
@@ -149,7 +151,9 @@ def check_single_samples(training: Setup, rounds: _engine.Rounds, batch_size: in
         Worker(training).trial_step(training.replicas.initial_rows(), 1, read_batch(training, 1))
     except (ValueError, RuntimeError, IndexError) as error:
         size = rounds.samples[client]
-        advice = "set algorithm.drop_last = true" if size > 1 else "algorithm.drop_last keeps it, so give it more samples"
+        advice = (
+            "set algorithm.drop_last = true" if size > 1 else "algorithm.drop_last keeps it, so give it more samples"
+        )
         raise _engine.InputError(
             f"algorithm.drop_last: client {client} has {size} samples, so in round {number} its last batch has only "
             f"one, which the model rejects ({str(error).splitlines()[0]}); {advice}"

@@ -73,6 +73,7 @@ class Optimizer:
     """The optimizer of one run: its schedule, and what trial updates reveal.
 
     Attributes:
+        reads: The attributes of its context that the function for `optimizer=` has read.
         calls: The operators of one update, as a loop over the tensors.
         kernels: How a GPU would run them: "loop", "foreach" or "fused".
         state_bytes: The size of a node's state.
@@ -83,7 +84,7 @@ class Optimizer:
     def __init__(self, recipe: Recipe, replicas: Replicas, rate: float, threads: int) -> None:
         """`rate` is the scenario's peak learning rate."""
         self._recipe, self._replicas, self._rate, self._threads = recipe, replicas, rate, threads
-        self._findings = replicas.findings
+        self._findings, self.reads = replicas.findings, recipe.reads
         self._schedule: dict[tuple[int, str], list[Any]] = {}  # by group and hyperparameter: its value in each step
         self._unscheduled: list[dict[str, Any]] = []
         self._rates: list[float] = []

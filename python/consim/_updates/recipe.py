@@ -20,7 +20,7 @@ from consim._state.replicas import Replicas
 from consim._state.skeleton import is_meta, skeleton
 from consim._torch import torch_state
 from consim._updates.schedule_units import ADVICE
-from consim.context import Params, keyword
+from consim.context import Params, _reading, keyword
 
 _EXAMPLE = "lambda model: torch.optim.AdamW(model.parameters(), lr=3e-4)"
 
@@ -49,6 +49,7 @@ class Recipe:
             )
         self.model, self.optimizer, self.scheduler = model, optimizer, scheduler
         self._loss, self.params, self._context = loss, params, keyword(optimizer, 1)
+        self.reads: set[str] = set()  # the attributes of its context that the function has read
         self._described: dict[float, tuple[str, float]] = {}
         rate = inspect.signature(optimizer).parameters.get("lr")
         self.takes_rate = rate is not None and rate.default is rate.empty
@@ -90,7 +91,8 @@ class Recipe:
         own = {*map(id, model.parameters()), *(id(one) for _, one in replica.inside.tensors)}
         kind = self.optimizer.func if isinstance(self.optimizer, functools.partial) else self.optimizer
         options = dict.fromkeys(self._context, replica.context) | ({"lr": rate} if self.takes_rate else {})
-        made = self.optimizer(model.parameters() if isinstance(kind, type) else model, **options)
+        with _reading(self.reads):
+            made = self.optimizer(model.parameters() if isinstance(kind, type) else model, **options)
         optimizers = list(made) if isinstance(made, (list, tuple)) else [made]
         if not optimizers or not all(isinstance(one, torch.optim.Optimizer) for one in optimizers):
             raise _engine.InputError(
