@@ -101,11 +101,13 @@ class Documentation(unittest.TestCase):
 
         self.assertEqual(guide["annealed"].steps.learning_rate[0], 3e-3)
         self.assertEqual(guide["tunable"].steps.learning_rate.max(), 0.01)
+        self.assertEqual(guide["decayed"].evaluations["round"].tolist(), [1, 2, 3])
         last = run_examples(DOCS / "metrics.md", dict(tutorial))["measured"].evaluations.iloc[-1]
         self.assertTrue(0.5 < last.test_recall <= last.test_accuracy)
 
         rules = run_examples(DOCS / "adding-an-algorithm.md", dict(tutorial), "Write a rule in Python")
         self.assertEqual(rules["corrected"].status, "complete")
+        self.assertEqual(rules["normalized"].evaluations["round"].iloc[-1], 3)
         self.assertLess(rules["sporadic"].steps.gossip_rounds.mean(), 0.5)
 
 
