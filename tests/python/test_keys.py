@@ -238,6 +238,7 @@ CONTEXTS: dict[str, dict[str, Any]] = {
     "algorithm[slowmo].quorum": {**SLOW_NODE, "algorithm.base": "local_sgd"},
     "algorithm[slowmo].grace": {**SLOW_NODE, "algorithm.base": "local_sgd", "algorithm.quorum": 0.5},
     "algorithm[given]": {"with_rule": True},
+    "algorithm[slowmo].local_epochs": {"algorithm.period": None, "algorithm.base": "local_sgd"},
     "phase.0.optimizer.nesterov": {"optimizer.momentum": 0.9},
     "phase.0.until_epoch": {"phase.0.until": None, "phase.0.until_epoch": 1, "run.steps": 6},
     "run.end_after_phase": {"phase": [{"until": 0.5}, {}]},
@@ -275,6 +276,11 @@ EXCEPTIONS = {
     r"optimizer\[given\].*|workload.*\.partition\[given\]": "consim.run sets them from its arguments",
     r"run\.stop_when\.(metric|at_least|at_most)": "they need metrics=; see test_callbacks.py",
     r"algorithm\[library\].*": "it needs a compiled algorithm, whose keys are its own",
+    r"algorithm\[(dpa|gossip_pga|streaming_diloco|given)\]\.(local_epochs|drop_last)|algorithm\[slowmo\]\.drop_last": (
+        "they are rejected if nodes communicate within a round; see test_rounds.py"
+    ),
+    r"algorithm\[dpa\]\.optimizer_state": "it needs an optimizer with state, and dpa rejects SGD with momentum",
+    r"algorithm\[sparseloco\]\.weights|algorithm\[streaming_diloco\]\.average_buffers": "they are rejected by default",
     r"algorithm\[sgp\]\.mixing_scale": "push-sum rejects every value but the default",
     r"run\.checkpoint_every_(epochs|steps)": "a complete run removes its checkpoint; the tests of resuming use them",
     r".*\.threads_per_gradient": "it changes only the speed and the rounding of large sums; see test_gradient_keys.py",
