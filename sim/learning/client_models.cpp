@@ -4,6 +4,7 @@
 #include <cstring>
 #include <ranges>
 #include <set>
+#include <span>
 #include <utility>
 
 namespace consim::sim {
@@ -170,8 +171,8 @@ std::vector<double> ClientModels::values(NodeId client, std::int64_t step) const
   std::vector<double> all;
   with_type(work_.store.scalar, [&]<class T>(T) {
     for (const auto* bytes : {&copy->parameters, &copy->buffers}) {
-      const auto* first = reinterpret_cast<const T*>(bytes->data());
-      all.insert(all.end(), first, first + bytes->size() / sizeof(T));
+      const std::span own(reinterpret_cast<const T*>(bytes->data()), bytes->size() / sizeof(T));
+      all.insert(all.end(), own.begin(), own.end());
     }
   });
   return all;
