@@ -101,7 +101,7 @@ class Documentation(unittest.TestCase):
 
         self.assertEqual(guide["annealed"].steps.learning_rate[0], 3e-3)
         self.assertEqual(guide["tunable"].steps.learning_rate.max(), 0.01)
-        self.assertEqual(guide["decayed"].evaluations["round"].tolist(), [1, 2, 3])
+        self.assertEqual(guide["decayed"].evaluations["round"].tolist(), [0, 1, 2, 3])
         last = run_examples(DOCS / "metrics.md", dict(tutorial))["measured"].evaluations.iloc[-1]
         self.assertTrue(0.5 < last.test_recall <= last.test_accuracy)
 
