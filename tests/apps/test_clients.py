@@ -93,7 +93,7 @@ class Clients(program.ProgramTest):
             x = x + (scales * (1 - (1 - RATE) ** ROUND) * (minima[cohort] - x)).mean(axis=0)
         rule = f"{{kind='library',file='{os.environ['CONSIM_ROUND_LIBRARY']}',period={ROUND}}}"
         found = self.result(algorithm=rule, cluster__clients=12, cluster__participants=cohorts, run__rounds=3)
-        numpy.testing.assert_allclose(found["model/x"][:, 0], x, rtol=0, atol=1e-12)  # as above
+        numpy.testing.assert_allclose(found["model/x"][:, 0], x, rtol=0, atol=1e-12)  # 15 steps in float64
 
     def test_as_many_clients_as_nodes_are_the_nodes(self):
         nodes, clients = self.result(), self.result(cluster__clients=4)

@@ -208,6 +208,7 @@ class Gallery(unittest.TestCase):
         self.run_script("federated_methods")  # test_federated_methods.py compares each method with a loop
         curves = {line.get_label(): line.get_ydata() for line in plt.gca().lines}
         gain = {name: curve - curves["FedAvg"] for name, curve in curves.items()}
+        # The page claims gains beyond FedAvg's own variation, and "about ten points" for Ditto.
         self.assertGreater(gain["SCAFFOLD"][2:8].mean(), 0.05)
         self.assertAlmostEqual(gain["Ditto"][-5:].mean(), 0.1, delta=0.04)
         for name in ("FedNova", "FedAdam", "MOON"):  # FedAvg's own last evaluations vary by 0.03

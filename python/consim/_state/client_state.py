@@ -34,7 +34,7 @@ class Owner(enum.IntEnum):
 class Kind(enum.Enum):
     BUFFER = enum.auto()
     STATISTICS = enum.auto()  # a buffer of a frozen submodule in training mode, which the forward pass may update
-    FROZEN = enum.auto()  # a frozen parameter, or any other buffer of a frozen submodule
+    FROZEN = enum.auto()  # a frozen parameter, or any other buffer of a frozen submodule; in notes, whatever stays
     PLAIN = enum.auto()
     LOOSE = enum.auto()  # a buffer that the row can't hold, such as one whose shape changes
 
@@ -64,7 +64,8 @@ class Kinds:
 
     def _add(self, module: nn.Module, is_frozen: bool) -> None:
         kind = Kind.BUFFER if not is_frozen else Kind.STATISTICS if module.training else Kind.FROZEN
-        self._frozen.update([id(module)] * is_frozen)
+        if is_frozen:
+            self._frozen.add(id(module))
         for key in module._buffers.keys():  # noqa: SIM118 - TorchScript's has no iterator
             self._registered.setdefault((id(module), key), kind)
         for child in module.children():
@@ -136,7 +137,7 @@ class ClientState(NamedTuple):
                 f'client; set {_KEY} to "client" or "node"'
             )
         elif names:
-            note(f"algorithm.average_buffers: the attributes {_listed(names)} are no buffers, and stay on each node")
+            note(f"algorithm.average_buffers: the attributes {_listed(names)} aren't buffers, and stay on each node")
 
     def check_row(self, first: Replica, row: numpy.ndarray, initial: numpy.ndarray) -> None:
         """Names the frozen parts that have changed in an evaluated row, although no trial step changed them."""
