@@ -51,6 +51,9 @@ class NodeModels {
   virtual std::vector<base::NamedArray> client_tensors(const std::vector<std::string>&) {
     return {};
   }
+  /// Returns the number h of processes that hold the models, node i in process i mod h, and that
+  /// each compute one step at a time. It is 0 if this process holds all.
+  virtual int hosts() const { return 0; }
 };
 
 }  // namespace consim::sim

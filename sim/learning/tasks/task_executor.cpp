@@ -19,6 +19,20 @@ constexpr std::size_t kCacheBytes = 2048 * 1024;
 // Row tasks fill a typical last-level cache once one row of each adds up to this.
 constexpr std::size_t kRecentBytes = 2048 * 1024;
 
+template <class Task, class Later>
+void push(std::vector<Task*>& heap, Task* task, Later later) {
+  heap.push_back(task);
+  std::push_heap(heap.begin(), heap.end(), later);
+}
+
+template <class Task, class Later>
+Task* pop(std::vector<Task*>& heap, Later later) {
+  std::pop_heap(heap.begin(), heap.end(), later);
+  Task* earliest = heap.back();
+  heap.pop_back();
+  return earliest;
+}
+
 }  // namespace
 
 Executor::Executor(int threads, TaskRunner& runner, std::int64_t columns,
@@ -62,6 +76,7 @@ TaskRef Executor::submit(TensorTask&& work, std::span<const TaskRef> after) {
   task.sequence = next_sequence_++;
   task.index = index;
   task.grouped = false;
+  task.host = threads_.empty() ? -1 : runner_.host_of(task.work);
   task.blockers = 1;  // blocks itself until all dependencies are registered
   for (const TaskRef ref : after)
     if (is_pending(ref)) {
@@ -87,8 +102,7 @@ void Executor::unblock(Task& task) {
   } else if (std::holds_alternative<ColumnTask>(task.work)) {
     ++ready_columns_;
   } else {
-    ready_rows_.push_back(&task);
-    std::push_heap(ready_rows_.begin(), ready_rows_.end(), LaterTask{});
+    push(ready_rows_, &task, LaterTask{});
   }
   wake();
 }
@@ -206,13 +220,27 @@ bool Executor::run_block(Lock& lock) {
   return true;
 }
 
+void Executor::pass_over_busy_hosts() {
+  while (!ready_rows_.empty() && ready_rows_.front()->host >= 0) {
+    Host& host = hosts_[ready_rows_.front()->host];
+    if (!host.is_busy) return;
+    push(host.passed_over, pop(ready_rows_, LaterTask{}), LaterTask{});
+  }
+}
+
+// One task suffices, since its end releases the host again.
+void Executor::release_host(Host& host) {
+  host.is_busy = false;
+  if (!host.passed_over.empty()) push(ready_rows_, pop(host.passed_over, LaterTask{}), LaterTask{});
+}
+
 bool Executor::run_ready_row(Lock& lock, int thread) {
   if (ready_rows_.empty()) return false;
-  std::pop_heap(ready_rows_.begin(), ready_rows_.end(), LaterTask{});
-  Task& task = *ready_rows_.back();
-  ready_rows_.pop_back();
+  Task& task = *pop(ready_rows_, LaterTask{});
   ++rows_since_group_;
+  if (task.host >= 0) hosts_[task.host].is_busy = true;
   guarded(lock, [&] { runner_.run_row(std::get<RowTask>(task.work), thread); });
+  if (task.host >= 0) release_host(hosts_[task.host]);
   if (!error_) finish(task);
   wake();
   return true;
@@ -236,6 +264,7 @@ bool Executor::run_batch(Lock& lock) {
 bool Executor::run_one(Lock& lock, int thread) {
   if (error_) return false;
   if (runner_.takes_batches()) return run_batch(lock);
+  pass_over_busy_hosts();
   const auto next_is_for_worker = [&] {
     return !ready_rows_.empty() && is_for_worker(std::get<RowTask>(ready_rows_.front()->work));
   };

@@ -10,6 +10,9 @@
 // Grouping saves time but costs memory, since a group's inputs and outputs all exist at once. With
 // `in_order`, an idle thread instead takes the earliest ready task of either kind.
 //
+// Row tasks with the same host run one at a time. A thread passes over a task whose host is busy,
+// instead of waiting for it while another host is idle.
+//
 // A runner may instead take batches, on a single thread. It then gets all ready tasks that belong
 // to no cohort; if there are none, it gets the ready tasks of the earliest task's cohort.
 //
@@ -54,6 +57,8 @@ class TaskRunner {
   virtual bool is_elsewhere(int) const { return false; }
   /// Whether this thread has no LearnerWorker, and takes only the other tasks. Requires `in_order`.
   virtual bool is_assistant(int) const { return false; }
+  /// Returns the number of the only process that can compute this row task, or −1.
+  virtual int host_of(const TensorTask&) const { return -1; }
   /// Runs a row task on thread `thread` (0, …, threads − 1; 0 is the submitting thread). Called
   /// without holding a lock.
   virtual void run_row(const RowTask& task, int thread) = 0;
@@ -105,7 +110,12 @@ class Executor {
     int grouped_blockers = 0;  ///< blockers that are in the group being formed
     bool grouped = false;      ///< in a group
     std::uint32_t index = 0;   ///< index in tasks_
+    int host = -1;
     std::vector<Task*> dependents;
+  };
+  struct Host {
+    bool is_busy = false;
+    std::vector<Task*> passed_over;  ///< ready tasks; heap, earliest first
   };
   struct Group {
     std::vector<Task*> tasks;  ///< in issue order
@@ -122,6 +132,8 @@ class Executor {
   bool run_block(Lock& lock);
   bool run_ready_row(Lock& lock, int thread);
   bool run_batch(Lock& lock);
+  void pass_over_busy_hosts();
+  void release_host(Host& host);
   bool make_group();
   bool is_cache_full() const;
   bool start_earliest_column_task();
@@ -149,6 +161,7 @@ class Executor {
   std::size_t ready_columns_ = 0;       ///< number of those without blockers
   std::list<Group> groups_;             ///< running groups; a list, since threads hold references
   std::map<int, std::vector<Task*>> cohorts_;  ///< ready tasks for batches, the earliest first
+  std::map<int, Host> hosts_;
   std::uint64_t next_sequence_ = 1;
   std::size_t pending_ = 0;
   std::size_t rows_since_group_ = 0;  ///< row tasks started since the last group was formed

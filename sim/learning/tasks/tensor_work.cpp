@@ -55,6 +55,14 @@ void TensorWork::wait_for(Lock& lock, std::span<const TaskRef> tasks) {
   });
 }
 
+int TensorWork::host_of(const TensorTask& task) const {
+  const int hosts = store.models ? store.models->hosts() : 0;
+  if (hosts == 0) return -1;
+  if (const NodeGradient* gradient = gradient_of(task)) return gradient->node % hosts;
+  const auto* update = std::get_if<StepAlongMatrices>(std::get_if<RowTask>(&task));
+  return update != nullptr && store.optimizers ? update->node % hosts : -1;
+}
+
 void TensorWork::run_row(const RowTask& task, int thread) {
   Workspace none;
   Workspace& workspace =

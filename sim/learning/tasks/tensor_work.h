@@ -79,6 +79,7 @@ class TensorWork final : private TaskRunner {
     return thread >= own_threads_ && thread < threads();
   }
   bool is_assistant(int thread) const override { return thread >= threads(); }
+  int host_of(const TensorTask& task) const override;
   void run_row(const RowTask& task, int thread) override;
   void run_columns(const ColumnTask& task, ColumnRange columns) override;
   void finished(const TensorTask& task) override;
