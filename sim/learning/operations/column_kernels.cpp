@@ -129,12 +129,12 @@ CONSIM_VECTOR_CLONES void combine_cloned(std::span<float> out, Terms<float> term
 CONSIM_VECTOR_CLONES void average_cloned(std::span<float> out, std::span<const float* const> rows) {
   average_any(out, rows);
 }
-CONSIM_VECTOR_CLONES double fold_cloned(std::span<const float> x, std::span<double> mean,
-                                        double reciprocal) {
+CONSIM_WIDE_VECTOR_CLONES double fold_cloned(std::span<const float> x, std::span<double> mean,
+                                             double reciprocal) {
   return fold_any(x, mean, reciprocal);
 }
-CONSIM_VECTOR_CLONES double squared_distance_cloned(std::span<const float> a,
-                                                    std::span<const float> b) {
+CONSIM_WIDE_VECTOR_CLONES double squared_distance_cloned(std::span<const float> a,
+                                                         std::span<const float> b) {
   return squared_distance_any(a, b);
 }
 CONSIM_VECTOR_CLONES double squared_distance_cloned(std::span<const float> a,
@@ -159,7 +159,7 @@ CONSIM_VECTOR_CLONES double squared_distance_cloned(std::span<const double> a,
 
 }  // namespace
 
-CONSIM_VECTOR_CLONES double measured_square(std::span<const float> x) {
+CONSIM_WIDE_VECTOR_CLONES double measured_square(std::span<const float> x) {
   return sum_columns(x.size(), [values = x.data()](std::size_t c) {
     return static_cast<double>(values[c]) * static_cast<double>(values[c]);
   });
