@@ -1,6 +1,6 @@
 """Training speed of consim, compared with plain PyTorch loops. It needs the Python package:
 
-    python3 bench/peers.py build/release/apps/consim [NETWORK...]
+    python3 bench/peers.py build/release/apps/consim [NETWORK...] [--against FOLDER]
 
 consim trains nodes on a ring with two threads: as the Python package, with a built-in model and with the same one
 passed as `model=`, and as the native build. The baselines train a single model, either with two threads or in two
@@ -8,6 +8,7 @@ single-threaded processes. All use the same model, batch size, optimizer and pre
 malloc keeps freed memory. For small models, a third baseline trains all nodes at once with batched matrix products.
 
 The cases are run alternately, several times. The table shows medians, and their ratios to the fastest baseline.
+`--against` adds `model=` with the package in another folder, such as an earlier version's build/release/python.
 """
 
 from __future__ import annotations
@@ -15,10 +16,12 @@ from __future__ import annotations
 import argparse
 import functools
 import json
+import os
 import pathlib
 import random
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
 import tomllib
@@ -105,17 +108,25 @@ SYSTEMS = [
 ]
 
 
-def package(system: System, is_custom: bool) -> float:
+def package(system: System, is_custom: bool, threads: int = 2, **options: Any) -> float:
     """Return the samples per second of `consim.run`."""
     with tempfile.TemporaryDirectory() as folder:
         file = pathlib.Path(folder) / "scenario.toml"
         file.write_text(system.scenario(file.parent))
         if not is_custom:
-            return float(consim.run(file, threads=2).summary["samples_per_second"])
+            return float(consim.run(file, threads=threads).summary["samples_per_second"])
         scenario, data = tomllib.loads(file.read_text()) | {"workload": {"batch_size": BATCH}}, system.data()
     loss = _token_loss if system.is_text() else F.cross_entropy
-    result = consim.run(scenario, model=system.network(), loss=loss, train=data, test=data, threads=2)
+    result = consim.run(scenario, model=system.network(), loss=loss, train=data, test=data, threads=threads, **options)
     return float(result.summary["samples_per_second"])
+
+
+def in_new_process(system: System, is_custom: bool, folder: str = "") -> float:
+    """Return the result of `package` in a process of its own, like the other cases. `folder` has the package."""
+    paths = list(filter(None, [folder, str(pathlib.Path(__file__).parent), os.environ.get("PYTHONPATH")]))
+    code = f"import peers; print(peers.package(peers.{system}, {is_custom}))"
+    environment = os.environ | {"PYTHONPATH": os.pathsep.join(paths)}
+    return float(subprocess.run([sys.executable, "-c", code], env=environment, stdout=subprocess.PIPE, check=True).stdout)
 
 
 def _token_loss(logits: Tensor, targets: Tensor) -> Tensor:
@@ -197,18 +208,21 @@ def main() -> None:
     parser.add_argument("program", help="path of the consim executable")
     parser.add_argument("networks", nargs="*", help="substrings that select the benchmarks (default: all)")
     parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--against", metavar="FOLDER", help="folder of another version of the Python package")
     options = parser.parse_args()
     print(f"PyTorch {torch.__version__}; samples/s")
     for system in SYSTEMS:
         if options.networks and not any(part in system.name for part in options.networks):
             continue
         programs: dict[str, Callable[[], float]] = {
-            "consim from pip": functools.partial(package, system, False),
-            "consim with model=": functools.partial(package, system, True),
+            "consim from pip": functools.partial(in_new_process, system, False),
+            "consim with model=": functools.partial(in_new_process, system, True),
             "consim native": functools.partial(native, options.program, system),
             "one loop, two threads": functools.partial(plain_loops, system, 1),
             "two loops": functools.partial(plain_loops, system, 2),
         }
+        if options.against:
+            programs["consim, other version"] = functools.partial(in_new_process, system, True, options.against)
         if system.nodes > 8:
             programs["all nodes in one loop"] = functools.partial(stacked, system)
         found: dict[str, list[float]] = {name: [] for name in programs}
