@@ -138,10 +138,11 @@ def run(
             and your functions read them from a `consim.Context`.
         set: Scenario keys to override, such as `{"topology.nodes": 32}`.
         output: Path of the result file. By default, a temporary file that is deleted with the returned object.
-        threads: The number of threads that compute gradients; by default one per available core. Results don't depend
-            on it. Each worker takes `workload.threads_per_gradient` of them. For models that draw random numbers or
-            can't be copied, the workers are processes. -1 means all cores, -2 all but one, and so on.
-        processes: The number of worker processes, for models that spend their time in Python; counted like `threads`.
+        threads: The number of cores that compute gradients; by default all that are available. Results don't depend on
+            it. Each worker takes `workload.threads_per_gradient` of them, and is a thread or a process, whichever is
+            faster. -1 means all cores, -2 all but one, and so on.
+        processes: A number of workers, counted like `threads`, that are all processes. False keeps all workers in the
+            calling process, as steps need that write to a logger.
         device: The device that computes gradients: `"cpu"`, `"cuda"`, `"cuda:1"`, or `"auto"` for a GPU if available.
         backend: Where the nodes' state is kept, updated and mixed: `"device"`, `"host"`, or `"auto"` for the device
             unless it is the CPU. With `"host"`, nodes never share a call of the model.
@@ -236,7 +237,7 @@ class Work:
         torch_state.check_backend("backend", arguments["backend"])
         given: dict[str, Any] = {field.name: arguments.get(field.name) for field in dataclasses.fields(Work)}
         for name in ("threads", "processes"):
-            given[name] = _checked_count(name, given[name])
+            given[name] = given[name] if given[name] is False else _checked_count(name, given[name])
         return Work(**{**given, "params": None, "clients": 0})
 
     def for_seed(self, seed: int) -> Work:
@@ -506,13 +507,13 @@ def task_of(work: Work) -> Any:
 
 
 def _in_processes(work: Work) -> bool | None:
-    """Returns whether workers must be processes, or None to use them only if threads would be serialized."""
+    """Returns whether workers must be processes, or None to let the run choose."""
     obstacle = torch_state.obstacle_to_processes(torch_state.device_named(str(work.device)))
     if work.processes and obstacle:
         raise _engine.InputError(f"processes: {obstacle}; use threads instead")
     if work.processes:
         return True
-    return None if work.workers > 1 and not obstacle else False  # one worker never waits for the generators
+    return None if work.workers > 1 and work.processes is None and not obstacle else False
 
 
 def read(scenario: Scenario | Result) -> tuple[Any, str]:

@@ -8,6 +8,9 @@
 #include <algorithm>
 #include <bit>
 #include <limits>
+#include <memory>
+#include <new>
+#include <utility>
 
 #include "base/check.h"
 #include "models/kernels/fused_norm.h"
@@ -38,14 +41,19 @@ struct ConvolutionKernel {
     const auto* best = models::method_for(wanted);
     return best != nullptr ? std::optional(ConvolutionKernel{wanted, best}) : std::nullopt;
   }
-  std::int64_t memory() const { return method->memory(layer); }
-  void forward(const Addresses<4>& addresses) const {
-    const auto [x, filters, y, scratch] = pointers(addresses);
-    method->forward(with(filters), x, y, scratch);
+  void forward(const Addresses<3>& addresses) const {
+    const auto [x, filters, y] = pointers(addresses);
+    method->forward(with(filters), x, y, scratch().get());
   }
-  void backward(const Addresses<6>& addresses) const {
-    const auto [x, filters, dy, dx, of_filters, scratch] = pointers(addresses);
-    method->backward(with(filters), x, {dy, dx, of_filters}, scratch);
+  void backward(const Addresses<5>& addresses) const {
+    const auto [x, filters, dy, dx, of_filters] = pointers(addresses);
+    method->backward(with(filters), x, {dy, dx, of_filters}, scratch().get());
+  }
+  std::shared_ptr<float> scratch() const {
+    static constexpr std::align_val_t kCacheLine{64};
+    const std::size_t bytes = sizeof(float) * static_cast<std::size_t>(method->memory(layer));
+    return {static_cast<float*>(::operator new(bytes, kCacheLine)),
+            [](float* memory) { ::operator delete(memory, kCacheLine); }};
   }
   models::kernels::Layer with(const float* filters) const {
     return {layer.x, layer.y, layer.size, layer.stride, layer.padding, filters};
@@ -95,6 +103,41 @@ void multiply_matrices(const Addresses<4>& addresses, Sizes a, Sizes b) {
                                 bias, out);
 }
 
+bool are_classes(std::span<const std::int64_t> labels, std::int64_t outputs) {
+  return !labels.empty() && std::ranges::min(labels) >= 0 && std::ranges::max(labels) < outputs;
+}
+
+struct DatasetReader {
+  void operator()(sim::BatchPlace place, std::span<const std::int64_t> samples,
+                  std::span<float> inputs, std::span<std::int64_t> classes) {
+    assembler.inputs(samples, inputs);
+    assembler.targets(samples, classes);
+    if (config.augmentation) assembler.augment({}, config.seed, place, inputs);
+  }
+
+  models::BatchAssembler assembler;
+  const models::NetworkLearnerConfig& config;
+};
+
+// Sample k is row rows[k] of the arrays, or row k if `rows` is empty.
+struct ArrayReader {
+  void operator()(sim::BatchPlace, std::span<const std::int64_t> samples, std::span<float> inputs,
+                  std::span<std::int64_t> classes) const {
+    const std::size_t width = x.size() / labels.size();
+    CONSIM_ASSERT(inputs.size() == samples.size() * width, inputs.size(), width);
+    for (std::size_t i = 0; i < samples.size(); ++i) {
+      const auto row =
+          static_cast<std::size_t>(rows.size() > 0 ? rows.data()[samples[i]] : samples[i]);
+      CONSIM_ASSERT(row < labels.size(), row);
+      std::copy_n(x.data() + row * width, width, &inputs[i * width]);
+      classes[i] = labels.data()[row];
+    }
+  }
+
+  Array<const float> x;
+  Array<const std::int64_t> labels, rows;
+};
+
 struct MlpKernel {
   static std::optional<MlpKernel> find(const std::vector<std::int64_t>& widths, double smoothing) {
     const models::kernels::Multiply multiply = models::cpu_kernels().product;
@@ -113,9 +156,7 @@ struct MlpKernel {
                                    const Array<const float>& parameters, const Array<float>& out) {
     CONSIM_ASSERT(std::ssize(parameters) == dimension && std::ssize(out) == dimension, dimension);
     const std::span classes(labels.data(), labels.size());
-    if (classes.empty() || std::ssize(x) != std::ssize(classes) * inputs ||
-        std::ranges::min(classes) < 0 || std::ranges::max(classes) >= outputs)
-      return {};
+    if (std::ssize(x) != std::ssize(classes) * inputs || !are_classes(classes, outputs)) return {};
     const nb::gil_scoped_release others;
     return gradient({{x.data(), x.size()}, classes, loss}, parameters.data(), out.data());
   }
@@ -127,21 +168,30 @@ struct MlpKernel {
 
 }  // namespace
 
-BuiltInMlp::BuiltInMlp(nb::handle kernel, const models::Dataset& data,
-                       const models::NetworkLearnerConfig& config)
-    : config_(config),
-      assembler_(data.train, data.statistics),
+MlpWithData::MlpWithData(Read read, nb::handle kernel)
+    : read_(std::move(read)),
       gradient_(nb::cast<const MlpKernel&>(kernel).gradient),
       loss_(nb::cast<const MlpKernel&>(kernel).loss),
-      width_(static_cast<std::size_t>(models::count_of(data.shape().input))) {}
+      width_(nb::cast<const MlpKernel&>(kernel).inputs),
+      outputs_(nb::cast<const MlpKernel&>(kernel).outputs) {}
 
-double BuiltInMlp::operator()(sim::BatchPlace place, std::span<const std::int64_t> samples,
-                              sim::ConstRow parameters, sim::Row gradient) {
-  inputs_.resize(samples.size() * width_);
+MlpWithData::MlpWithData(nb::handle kernel, const models::Dataset& data,
+                         const models::NetworkLearnerConfig& config)
+    : MlpWithData(DatasetReader{{data.train, data.statistics}, config}, kernel) {}
+
+MlpWithData::MlpWithData(nb::handle kernel, nb::handle arrays)
+    : MlpWithData(ArrayReader{nb::cast<Array<const float>>(arrays[0]),
+                              nb::cast<Array<const std::int64_t>>(arrays[1]),
+                              nb::cast<Array<const std::int64_t>>(arrays[2])},
+                  kernel) {}
+
+std::optional<double> MlpWithData::operator()(sim::BatchPlace place,
+                                              std::span<const std::int64_t> samples,
+                                              sim::ConstRow parameters, sim::Row gradient) {
+  inputs_.resize(samples.size() * static_cast<std::size_t>(width_));
   classes_.resize(samples.size());
-  assembler_.inputs(samples, inputs_);
-  assembler_.targets(samples, classes_);
-  if (config_.augmentation) assembler_.augment({}, config_.seed, place, inputs_);
+  read_(place, samples, inputs_, classes_);
+  if (!are_classes(classes_, outputs_)) return std::nullopt;
   return gradient_({inputs_, classes_, loss_}, parameters.as<float>().data(),
                    gradient.as<float>().data());
 }
@@ -153,7 +203,6 @@ void bind_kernels(nb::module_& module) {
   module.def("multiply", &multiply_matrices, "addresses"_a, "left"_a, "right"_a, WithoutGil());
   nb::class_<ConvolutionKernel>(module, "ConvolutionKernel")
       .def_static("find", &ConvolutionKernel::find, "x"_a, "y"_a, "size"_a, "stride"_a, "padding"_a)
-      .def_prop_ro("memory", &ConvolutionKernel::memory)
       .def("forward", &ConvolutionKernel::forward, "addresses"_a, WithoutGil())
       .def("backward", &ConvolutionKernel::backward, "addresses"_a, WithoutGil());
   nb::class_<NormKernel>(module, "NormKernel")

@@ -3,6 +3,8 @@
 
 #include <nanobind/nanobind.h>
 
+#include <functional>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -12,22 +14,28 @@
 
 namespace consim::python {
 
-/// Computes gradients of the built-in MLP on a built-in dataset, without the GIL.
-class BuiltInMlp {
+/// Computes gradients of a plain MLP on samples in memory, without the GIL.
+class MlpWithData {
  public:
-  /// `kernel` is the model's MlpKernel. Requires the GIL, and keeps references to the rest.
-  BuiltInMlp(nanobind::handle kernel, const models::Dataset& data,
-             const models::NetworkLearnerConfig& config);
-  /// Returns the mean loss.
-  double operator()(sim::BatchPlace place, std::span<const std::int64_t> samples,
-                    sim::ConstRow parameters, sim::Row gradient);
+  /// Reads a built-in dataset. `kernel` is the model's MlpKernel. Requires the GIL, and keeps
+  /// references to the rest.
+  MlpWithData(nanobind::handle kernel, const models::Dataset& data,
+              const models::NetworkLearnerConfig& config);
+  /// Reads the arrays of a PlainMlp (python/consim/_gradients/plain_mlp.py). Requires the GIL.
+  MlpWithData(nanobind::handle kernel, nanobind::handle arrays);
+  /// Returns the mean loss, or nullopt if a label is no class of the model.
+  std::optional<double> operator()(sim::BatchPlace place, std::span<const std::int64_t> samples,
+                                   sim::ConstRow parameters, sim::Row gradient);
 
  private:
-  const models::NetworkLearnerConfig& config_;
-  models::BatchAssembler assembler_;
+  using Read = std::function<void(sim::BatchPlace, std::span<const std::int64_t> samples,
+                                  std::span<float> inputs, std::span<std::int64_t> classes)>;
+  MlpWithData(Read read, nanobind::handle kernel);
+
+  Read read_;
   models::MlpGradient gradient_;
   models::CrossEntropy loss_;
-  std::size_t width_;
+  std::int64_t width_, outputs_;
   std::vector<float> inputs_;
   std::vector<std::int64_t> classes_;
 };

@@ -46,6 +46,12 @@ void bind_rounds(nb::module_& module) {
             return rounds.at(step).end - rounds.at(step).begin;
           },
           "step"_a, "Returns the number of steps in the step's round.")
+      .def_prop_ro(
+          "steps", [](const Rounds& rounds) { return rounds.config().steps; },
+          "The number of steps in the run.")
+      .def_prop_ro(
+          "nodes", [](const Rounds& rounds) { return rounds.config().members.count(0); },
+          "The number of nodes that train in the first step.")
       .def("first_round_of", first_round_of, "clients"_a,
            "Returns the first round of any of these ascending clients, and that client; or -1.");
 }
@@ -63,13 +69,13 @@ void bind_model_info(nb::module_& module) {
       .def(nb::init<Shapes, Shapes, ModelInfo::Aliases, ModelInfo::Array<float>, std::uint64_t,
                     bool, std::vector<Text>, Count, Count, ModelInfo::Array<std::int32_t>, Counts,
                     Counts, std::vector<Count>, Count, bool, Values, Values, Text, Text, Text, bool,
-                    bool, Count, std::vector<int>, bool>(),
+                    bool, bool, Count, std::vector<int>, bool>(),
            nb::kw_only(), "parameters"_a, "buffers"_a, "aliases"_a, "initial_buffers"_a,
            "fingerprint"_a, "translates"_a, "metric_names"_a, "train_samples"_a, "test_samples"_a,
            "labels"_a, "node_samples"_a, "local_samples"_a, "input_shape"_a, "outputs"_a,
            "is_text"_a, "input_mean"_a, "input_deviation"_a, "device"_a, "library"_a, "numerics"_a,
-           "in_processes"_a, "moves_gradients"_a, "output_bytes"_a, "buffer_owners"_a,
-           "has_round_hooks"_a);
+           "in_processes"_a, "maps_rows"_a, "moves_gradients"_a, "output_bytes"_a,
+           "buffer_owners"_a, "has_round_hooks"_a);
   bind_rounds(module);
 }
 

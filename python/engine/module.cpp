@@ -13,6 +13,7 @@
 #include "python/engine/counted_work.h"
 #include "python/engine/cpu_kernels.h"
 #include "python/engine/data.h"
+#include "python/engine/memory.h"
 #include "python/engine/model_info.h"
 #include "python/engine/program.h"
 #include "python/engine/python_rule.h"
@@ -57,6 +58,7 @@ NB_MODULE(_engine, module) {
   bind_counted_work(module);
   bind_program(module);
   bind_kernels(module);
+  bind_memory(module);
   bind_script(module);
   bind_model_info(module);
   bind_runs(module);

@@ -21,6 +21,7 @@
 #include "python/engine/python_models.h"
 #include "python/engine/values.h"
 #include "sim/learning/learner/rounds.h"
+#include "sim/learning/tasks/store.h"
 
 namespace consim::python {
 namespace {
@@ -95,7 +96,7 @@ class PythonWorker final : public sim::LearnerWorker {
  public:
   /// Requires the GIL.
   PythonWorker(const PythonLearner& learner, const nb::object& worker,
-               std::unique_ptr<BuiltInMlp> mlp)
+               std::unique_ptr<MlpWithData> mlp)
       : learner_(learner),
         mlp_(std::move(mlp)),
         gradient_(worker.attr("gradient")),
@@ -118,8 +119,10 @@ class PythonWorker final : public sim::LearnerWorker {
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {
     const std::int64_t size = learner_.samples().samples_in(place);
-    if (!mlp_) return train(place, size, {parameters, {}, gradient, buffers});
-    return (*mlp_)(place, learner_.batch(place), parameters, gradient);
+    if (mlp_)
+      if (const auto loss = (*mlp_)(place, learner_.batch(place), parameters, gradient))
+        return *loss;
+    return train(place, size, {parameters, {}, gradient, buffers});
   }
   sim::StepEffects effects() override { return std::move(effects_); }
   void half_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
@@ -218,7 +221,7 @@ class PythonWorker final : public sim::LearnerWorker {
   }
 
   const PythonLearner& learner_;
-  std::unique_ptr<BuiltInMlp> mlp_;  ///< null for other models
+  std::unique_ptr<MlpWithData> mlp_;  ///< null for other models
   nb::object gradient_, evaluate_, translate_, metrics_, statistics_, sample_gradient_,
       hessian_product_;
   sim::StepEffects effects_;
@@ -363,6 +366,7 @@ void PythonLearner::initial_point(sim::NodeId node, sim::Row parameters, sim::Ro
 void PythonLearner::use_rounds(const std::shared_ptr<const sim::Rounds>& rounds) {
   const nb::gil_scoped_acquire lock;
   training_.attr("use_rounds")(sim::Rounds(*rounds));
+  info_.in_processes = nb::cast<bool>(training_.attr("in_processes"));
 }
 
 // Adopts an older checkpoint's layout. Later checkpoints keep that layout and its fingerprint.
@@ -378,8 +382,9 @@ void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
   fingerprint_ = fingerprint;
 }
 
-// A worker has the parameters, and the gradient of one of them at a time unless the model is
-// borrowed. A process also has parameters and gradients in shared memory. The outputs count too,
+// A worker has the gradient of one parameter at a time unless the model is borrowed. Unless it
+// maps the engine's rows, it has the parameters too, and a process has another copy of both in
+// shared memory. The outputs count too,
 // since a language model's logits can exceed the model: three tensors of their size for a step and
 // four for an evaluation, as fitted to the peak of one such model.
 std::int64_t PythonLearner::worker_rows(int workers) const {
@@ -391,6 +396,7 @@ std::int64_t PythonLearner::worker_rows(int workers) const {
                              : 0;
   const std::int64_t outputs =
       workers * info_.output_bytes * (3 * trained + 4 * evaluated) / (4 * layout().dimension);
+  if (info_.maps_rows) return outputs + each * workers;
   return outputs + (info_.in_processes ? (each + 2) * workers : each * workers);
 }
 
@@ -398,8 +404,7 @@ std::shared_ptr<sim::NodeModels> PythonLearner::start_models(int nodes) const {
   if (!is_custom(config())) return {};
   const nb::gil_scoped_acquire lock;
   const nb::object models = training_.attr("nodes");
-  call(models.attr("start"), nodes);
-  return std::make_shared<PythonModels>(models);
+  return std::make_shared<PythonModels>(models, nb::cast<int>(call(models.attr("start"), nodes)));
 }
 
 std::int64_t PythonLearner::model_bytes(int nodes) const {
@@ -424,14 +429,17 @@ std::unique_ptr<sim::LearnerWorker> PythonLearner::make_worker() const {
   const nb::gil_scoped_acquire lock;
   const nb::object worker = training_.attr("make_worker")();
   const nb::object known = worker.attr("mlp");
-  std::unique_ptr<BuiltInMlp> mlp;
+  std::unique_ptr<MlpWithData> mlp;
   if (!known.is_none() && built_in_data_ != nullptr && config().flipped_labels.empty())
-    mlp = std::make_unique<BuiltInMlp>(known.attr("kernel"), *built_in_data_, config());
+    mlp = std::make_unique<MlpWithData>(known.attr("kernel"), *built_in_data_, config());
+  else if (!known.is_none() && !known.attr("arrays").is_none())
+    mlp = std::make_unique<MlpWithData>(known.attr("kernel"), known.attr("arrays"));
   return std::make_unique<PythonWorker>(*this, worker, std::move(mlp));
 }
 
 std::shared_ptr<sim::Backend> PythonLearner::make_backend(
     sim::Store& store, const sim::BackendOptions& options) const {
+  if (info_.maps_rows) store.pool.make_mappable();
   return make_python_backend(*this, training_, store, options);
 }
 

@@ -1,6 +1,6 @@
 // The nodes' PyTorch modules. The Python side is python/consim/_gradients/nodes.py.
 //
-//   PythonModels models(training.attr("nodes"));
+//   PythonModels models(training.attr("nodes"), hosts);
 //
 // The methods may be called without the GIL, and throw CallbackError for a Python exception.
 #pragma once
@@ -29,8 +29,9 @@ inline std::string string_of(const nb::object& bytes) {
 
 class PythonModels final : public sim::NodeModels {
  public:
-  explicit PythonModels(nb::object nodes) : nodes_(std::move(nodes)) {}
+  PythonModels(nb::object nodes, int hosts) : nodes_(std::move(nodes)), hosts_(hosts) {}
 
+  int hosts() const override { return hosts_; }
   std::string attributes(sim::NodeId node) override {
     const nb::gil_scoped_acquire lock;
     return string_of(call(nodes_->attr("attributes"), node));
@@ -81,6 +82,7 @@ class PythonModels final : public sim::NodeModels {
   }
 
   HeldObject nodes_;
+  int hosts_;
 };
 
 }  // namespace consim::python

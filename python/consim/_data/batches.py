@@ -140,6 +140,11 @@ class Batches:
             cause = "collate_fn forms the batches" if train.collate else _NO_IMAGES
             note(f"workload.augment has no effect, since {cause}")
 
+    @property
+    def are_plain(self) -> bool:
+        """Whether training batches have neither augmentation nor flipped labels."""
+        return not (self._augments or self._flipped)
+
     def _read_augmented(self, indices: numpy.ndarray, place: Place) -> Any:
         content = self.train.read(torch.from_numpy(indices), place)
         if self._augments:

@@ -234,18 +234,18 @@ class Selection(Samples):
     """A subset of other samples."""
 
     def __init__(self, whole: Samples, indices: numpy.ndarray) -> None:
-        self._whole, self._indices = whole, torch.from_numpy(indices)
+        self.whole, self.rows = whole, torch.from_numpy(indices)
         self.labels = whole.labels[indices] if len(whole.labels) else NO_LABELS
         self.collate, self.is_in_memory = whole.collate, whole.is_in_memory
 
     def __len__(self) -> int:
-        return len(self._indices)
+        return len(self.rows)
 
     def batch(self, indices: Tensor, place: Place | None = None) -> Any:
-        return self._whole.batch(self._indices[indices], place)
+        return self.whole.batch(self.rows[indices], place)
 
     def read(self, indices: Tensor, place: Place | None = None) -> Any:
-        return self._whole.read(self._indices[indices], place)
+        return self.whole.read(self.rows[indices], place)
 
 
 def _rows(tensor: Tensor, indices: Tensor) -> Tensor:

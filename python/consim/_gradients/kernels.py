@@ -21,6 +21,8 @@ from consim._torch import compat
 _LAST = torch.channels_last
 _FEWEST_ELEMENTS = 1 << 14  # of a normalized tensor; below this, the call costs more than it saves
 _FEWEST_ROWS, _FEWEST_WEIGHTS = 256, 1 << 14  # likewise for a linear layer
+_is_compiling: Any = getattr(getattr(torch, "compiler", None), "is_compiling", None)
+_PLAIN = (Tensor, nn.Parameter)
 
 
 def suit(model: nn.Module) -> bool:
@@ -39,22 +41,27 @@ class Kernels(torch.overrides.TorchFunctionMode):
 
     def __torch_function__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         kwargs = kwargs or {}
-        replacement = None if torch.compiler.is_compiling() else _REPLACEMENTS.get(function)  # type: ignore[attr-defined]
+        replacement = None if _is_compiling() else _REPLACEMENTS.get(function)
         result = replacement(*args, **kwargs) if replacement and compat.is_plain_autograd() else None
         return function(*args, **kwargs) if result is None else result
 
 
 def _is_plain(tensor: Any, dimensions: int) -> bool:
     return bool(
-        type(tensor) in (Tensor, nn.Parameter)
-        and (tensor.dtype, tensor.layout, tensor.dim()) == (torch.float32, torch.strided, dimensions)
+        type(tensor) in _PLAIN
+        and tensor.dtype is torch.float32
+        and tensor.layout is torch.strided
+        and tensor.ndim == dimensions
         and tensor.is_cpu
         and not (tensor.is_nested or tensor.is_neg())
     )
 
 
 def _are_vectors(size: int, *tensors: Any) -> bool:
-    return all(_is_plain(one, 1) and one.numel() == size and one.is_contiguous() for one in tensors)
+    for one in tensors:
+        if not (_is_plain(one, 1) and one.numel() == size and one.is_contiguous()):
+            return False
+    return True
 
 
 def _empty(*shape: int, layout: Any = torch.contiguous_format) -> Tensor:
@@ -102,7 +109,7 @@ class _Convolution(torch.autograd.Function):
         kernel, shape, layout, _ = context.plan = plan
         context.save_for_backward(x, weight)
         y = _empty(*shape, layout=_LAST)
-        _call(kernel.forward, [x.contiguous(memory_format=_LAST), weight.contiguous(), y, _empty(kernel.memory)])
+        _call(kernel.forward, [x.contiguous(memory_format=_LAST), weight.contiguous(), y])
         return (y if bias is None else y.add_(bias.view(-1, 1, 1))).contiguous(memory_format=layout)
 
     @staticmethod
@@ -115,7 +122,7 @@ class _Convolution(torch.autograd.Function):
         x, dy = x.contiguous(memory_format=_LAST), dy.contiguous(memory_format=_LAST)
         dx = _empty(*x.shape, layout=_LAST) if wanted[0] else None
         of_weight = _empty(*weight.shape) if wanted[1] else None
-        _call(kernel.backward, [x, weight.contiguous(), dy, dx, of_weight, _empty(kernel.memory)])
+        _call(kernel.backward, [x, weight.contiguous(), dy, dx, of_weight])
         of_bias = dy.sum((0, 2, 3)) if wanted[2] else None
         return None if dx is None else dx.contiguous(memory_format=layout), of_weight, of_bias, None
 
@@ -126,7 +133,7 @@ def _is_first_derivative(dy: Tensor) -> bool:
 
 
 def _can_normalize(x: Any, *vectors: Any) -> bool:
-    is_large = _is_plain(x, 4) and x.numel() >= _FEWEST_ELEMENTS
+    is_large = type(x) in _PLAIN and x.numel() >= _FEWEST_ELEMENTS and _is_plain(x, 4)
     return (
         is_large
         and x.is_contiguous(memory_format=_LAST)
@@ -157,8 +164,7 @@ def _residual_block(block: Any, x: Tensor) -> Tensor:
 
 def _layers(x: Tensor, conv: Any, norm: Any, relu: Any, shortcut: Any = None) -> Any:
     """Returns relu(norm(conv(x)) + shortcut), for any modules."""
-    with Kernels():
-        x = conv(x)
+    x = _convolved(x, conv)
     if (type(norm), type(relu)) == (nn.BatchNorm2d, nn.ReLU) and all(map(compat.is_unmodified, (norm, relu))):
         weight, bias, running = norm.weight, norm.bias, (norm.running_mean, norm.running_var)
         is_usual = norm.training and norm.track_running_stats and norm.momentum is not None and norm.eps > 0
@@ -166,8 +172,18 @@ def _layers(x: Tensor, conv: Any, norm: Any, relu: Any, shortcut: Any = None) ->
         if is_usual and fits and _can_normalize(x, weight, bias, *running):
             norm.num_batches_tracked.add_(1)
             return _Norm.apply(x, weight, bias, shortcut, (0, norm.eps, True, running, norm.momentum))
+        if not _can_normalize(x):  # the mode would only slow them down
+            return relu(norm(x) if shortcut is None else norm(x).add_(shortcut))
     with Kernels():
         return relu(norm(x) if shortcut is None else norm(x).add_(shortcut))
+
+
+def _convolved(x: Tensor, conv: Any) -> Any:
+    if type(conv) is nn.Conv2d and conv.padding_mode == "zeros" and compat.is_unmodified(conv):
+        arguments = x, conv.weight, conv.bias, conv.stride, conv.padding, conv.dilation, conv.groups
+        return F.conv2d(*arguments) if (y := _conv2d(*arguments)) is None else y
+    with Kernels():
+        return conv(x)
 
 
 class _Norm(torch.autograd.Function):
@@ -261,11 +277,18 @@ def _with_linear_kernel(function: Any, **others: Any) -> Any:
     return copy
 
 
+def _in_projection_packed(q: Tensor, k: Tensor, v: Tensor, w: Tensor, b: Tensor | None = None) -> Any:
+    """PyTorch selects self-attention's three parts by index, for each of which autograd fills and adds all three."""
+    if q is k and k is v:
+        return [part.contiguous() for part in _any_linear(q, w, b).chunk(3, -1)]
+    return _PROJECTIONS["_in_projection_packed"](q, k, v, w, b)
+
+
+_PROJECTIONS = {name: _with_linear_kernel(one) for name, one in vars(F).items() if name.startswith("_in_projection")}
 _REPLACEMENTS: dict[Any, Any] = {
     networks._Block.forward: _residual_block,
     F.multi_head_attention_forward: _with_linear_kernel(
-        F.multi_head_attention_forward,
-        **{name: _with_linear_kernel(one) for name, one in vars(F).items() if name.startswith("_in_projection")},
+        F.multi_head_attention_forward, **{**_PROJECTIONS, "_in_projection_packed": _in_projection_packed}
     ),
     F.linear: _linear,
     F.conv2d: _conv2d,

@@ -80,6 +80,11 @@ class LocalNodes:
                 self._replicas.call_round_hook(replica, rows, name, seed)
                 self._replicas.guards.after_step()
 
+    @property
+    def are_only_rows(self) -> bool:
+        """Whether nothing but the steps can change a node's model."""
+        return self._optimizer is None and not self._replicas.has_round_hooks
+
     def needs_replica(self, node: int) -> bool:
         return self._optimizer is not None or node in self.made
 
@@ -185,7 +190,7 @@ class LocalNodes:
 
 
 class Hosts(Protocol):
-    def start_nodes(self, nodes: int) -> None: ...
+    def start_nodes(self, nodes: int) -> int: ...
 
     def host_of(self, node: int) -> Any:
         """Returns the node's LocalNodes, or an object that forwards their methods to another process."""
@@ -197,9 +202,10 @@ class Nodes:
         self._places: dict[int, int] = {}  # the node that has each owner's optimizer
         self._waiting: dict[int, bytes] = {}  # optimizers of a checkpoint before version 13
 
-    def start(self, nodes: int) -> None:
+    def start(self, nodes: int) -> int:
+        """Returns the number of processes among which the nodes are spread, or 0."""
         self._places, self._waiting = {}, {}
-        self._hosts.start_nodes(nodes)
+        return self._hosts.start_nodes(nodes)
 
     def attributes(self, node: int) -> bytes:
         return bytes(self._hosts.host_of(node).attributes(node))

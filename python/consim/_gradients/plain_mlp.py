@@ -10,21 +10,29 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
+import numpy
 import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
 
 from consim import _engine, networks
+from consim._data.samples import Arrays, Samples, Selection
 from consim._loss.built_in_loss import Loss
 from consim._state.replica import Replica, Rows
 from consim._torch.compat import is_unmodified
 
 
 class PlainMlp:
-    """Not thread-safe: each worker has its own."""
+    """Not thread-safe: each worker has its own.
 
-    def __init__(self, kernel: _engine.MlpKernel, flattens: bool) -> None:
-        self.kernel, self._flattens = kernel, flattens
+    Attributes:
+        arrays: The inputs, the labels, and the row of each sample unless they are in order. If set, the engine forms
+            the batches and calls the kernel itself, without Python's lock.
+    """
+
+    def __init__(self, kernel: _engine.MlpKernel, width: int, flattens: bool) -> None:
+        self.kernel, self._width, self._flattens = kernel, width, flattens
+        self.arrays: tuple[numpy.ndarray, numpy.ndarray, numpy.ndarray] | None = None
 
     @staticmethod
     def of(replica: Replica) -> PlainMlp | None:
@@ -45,15 +53,25 @@ class PlainMlp:
         if [layer.weight.shape for layer in linears] != list(zip(widths[1:], widths)):
             return None
         kernel = _engine.MlpKernel.find(widths, smoothing)
-        return None if kernel is None else PlainMlp(kernel, kinds[0] == "F")
+        return None if kernel is None else PlainMlp(kernel, widths[0], kinds[0] == "F")
+
+    def read_from(self, samples: Samples) -> None:
+        """Sets `arrays`, if the kernel can read these samples in place."""
+        whole, rows = (samples.whole, samples.rows.numpy()) if isinstance(samples, Selection) else (samples, [])
+        if isinstance(whole, Arrays) and self._fits(x := whole.inputs, y := whole.targets):
+            if x.is_contiguous() and y.is_contiguous() and x.numel() == len(x) * self._width:
+                self.arrays = x.numpy(), y.numpy(), numpy.ascontiguousarray(rows, numpy.int64)
 
     def gradient(self, rows: Rows, x: Any, y: Any) -> float | None:
         """Writes the gradient and returns the loss, or returns None if PyTorch has to handle this batch."""
+        return self.kernel(x.numpy(), y.numpy(), rows.parameters, rows.out) if self._fits(x, y) else None
+
+    def _fits(self, x: Any, y: Any) -> bool:
         if type(x) is not Tensor or type(y) is not Tensor or x.layout != torch.strided or x.requires_grad:
-            return None
+            return False
         if (x.dtype, y.dtype, y.shape) != (torch.float32, torch.int64, x.shape[:1]) or not (x.is_cpu and y.is_cpu):  # type: ignore[attr-defined]
-            return None
-        return self.kernel(x.numpy(), y.numpy(), rows.parameters, rows.out) if self._flattens or x.dim() == 2 else None
+            return False
+        return self._flattens or x.dim() == 2
 
 
 def _layers(module: Any) -> Iterator[tuple[str, Any]]:

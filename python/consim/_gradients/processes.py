@@ -1,8 +1,8 @@
 """Computes gradients in worker processes.
 
-Python runs one thread at a time, and PyTorch has one random generator for all threads. So models that spend their time
-in Python, draw random numbers or can't be copied are faster in processes. A process is forked with the model and the
-data in its memory; parameters and gradients travel through shared memory. A node stays in one process."""
+Python runs one thread at a time, and PyTorch has one random generator for all threads. So most models are faster
+in processes (parallelism.py). A process is forked with the model and the data in its memory. It maps the engine's large
+rows, and smaller ones are copied through shared memory. A node stays in one process."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import atexit
 import contextlib
 import fcntl
 import functools
+import gc
 import itertools
 import mmap
 import multiprocessing
@@ -23,6 +24,7 @@ import traceback
 import warnings
 import weakref
 from collections.abc import Callable
+from multiprocessing import reduction
 from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
 from typing import Any, Protocol
@@ -32,6 +34,7 @@ import torch
 
 from consim._gradients.worker import Worker, keep_averaged
 from consim._output import step_values
+from consim._state import mapped_rows
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
 from consim._torch import torch_state
@@ -82,7 +85,7 @@ def _main(connection: Connection, target: Callable[..., None], arguments: tuple[
 
 def _receive(process: BaseProcess, connection: Connection) -> Any:
     try:
-        return connection.recv()
+        return pickle.loads(connection.recv_bytes())
     except (EOFError, OSError):
         process.join(5)
         raise RuntimeError(
@@ -204,16 +207,22 @@ class Process:
         return functools.partial(self.call, f"nodes.{method}")
 
     def call(self, method: str, first: Any, *others: Any) -> Any:
-        """If `first` is Rows, it travels through shared memory."""
-        has_rows = isinstance(first, Rows)
+        """If `first` is Rows, the process maps its arrays, or gets them through shared memory."""
+        count = (3 if method in _READS_OUT or 2 in _WRITTEN.get(method, ()) else 2) if isinstance(first, Rows) else 0
+        places = {i: place for i in range(count) if (place := mapped_rows.place_of(first[i]))}
+        request = method, count, {i: one.offset for i, one in places.items()}, first.choice if count else first, others
         with self._lock:
-            for i in range(3 if method in ("hessian_product", "nodes.update") else 2) if has_rows else ():
-                self._rows[i][:] = first[i]
+            for i in range(count if method in _READS_OUT else min(count, 2)):
+                if i not in places:
+                    self._rows[i][:] = first[i]
             with contextlib.suppress(OSError):  # _receive reports why the process is gone
-                self._connection.send((method, has_rows, first.choice if has_rows else first, others))
+                self._connection.send_bytes(pickle.dumps(request))
+                for place in places.values():
+                    reduction.send_handle(self._connection, place.descriptor, self._process.pid)
             answer, error, notes, unread, names = _receive(self._process, self._connection)
             for i in _WRITTEN.get(method, ()) if error is None else ():
-                first[i][:] = self._rows[i]
+                if i not in places:
+                    first[i][:] = self._rows[i]
         self._common.params.unread &= unread
         self._common.findings.value_names.seen.update(names)
         for note in notes:
@@ -223,6 +232,7 @@ class Process:
         return answer
 
 
+_READS_OUT = ("hessian_product", "nodes.update")
 # The fields of Rows that each method changes.
 _WRITTEN = {
     "gradient": (1, 2),
@@ -241,7 +251,9 @@ def _stop_own(parent: int, process: BaseProcess, connection: Connection) -> None
 
 def _serve(connection: Connection, training: Training, rows: Rows) -> None:
     """Serves calls until the pipe is closed, which also happens if the parent dies."""
+    gc.freeze()  # a collection would write to the parent's objects, and so copy their pages
     _detach_files()
+    mapped_rows.forget_engine()
     step_values.is_worker_process = True
     training.replicas.common.turn = contextlib.nullcontext()
     if training.threads_per_gradient == 1:
@@ -257,17 +269,29 @@ def _answer_calls(training: Training, connection: Connection, rows: Rows) -> Non
     worker, notes = training.make_local_worker(), training.replicas.findings.notes
     names = training.replicas.findings.value_names.seen
     while True:
-        try:
-            method, has_rows, first, others = connection.recv()
-        except (EOFError, OSError):
-            return
-        known, first = len(notes), rows._replace(choice=first) if has_rows else first
-        try:
-            reply: tuple[Any, Exception | None] = (operator.attrgetter(method)(worker)(first, *others), None)
-        except Exception as error:
-            reply = (None, _as_sent(error))
+        known = len(notes)
+        with contextlib.ExitStack() as mappings:
+            try:
+                method, count, offsets, first, others = pickle.loads(connection.recv_bytes())
+                places = {i: mapped_rows.Place(reduction.recv_handle(connection), at) for i, at in offsets.items()}
+            except (EOFError, OSError):
+                return
+            try:
+                first = _rows_of_call(rows._replace(choice=first), places, mappings) if count else first
+                reply: tuple[Any, Exception | None] = (operator.attrgetter(method)(worker)(first, *others), None)
+            except Exception as error:
+                reply = (None, _as_sent(error))
+            del first
         with contextlib.suppress(OSError):  # the parent has exited
-            connection.send((*reply, notes[known:], training.replicas.common.params.unread, names))
+            connection.send_bytes(pickle.dumps((*reply, notes[known:], training.replicas.common.params.unread, names)))
+
+
+def _rows_of_call(shared: Any, places: dict[int, mapped_rows.Place], mappings: contextlib.ExitStack) -> Rows:
+    fields = list(shared)
+    for i, place in places.items():
+        mappings.callback(os.close, place.descriptor)
+        fields[i] = mappings.enter_context(mapped_rows.received(place, len(shared[i])))
+    return Rows(*fields)
 
 
 def _detach_files() -> None:

@@ -74,6 +74,8 @@ class Worker:
         self._device, first = self.replicas.first.device, self.replicas.first
         self._meter = Meter(training.metrics, self._findings.note) if training.metrics else None
         self.mlp = PlainMlp.of(first) if training.uses_kernels else None
+        if self.mlp and self.nodes and self.nodes.are_only_rows and self._batches.are_plain:
+            self.mlp.read_from(self._batches.train)
         self._forward: Callable[[], Any] = self.precision.forward
         if training.uses_kernels and self.mlp is None:
             self._forward = kernels.Kernels

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import math
 
 from consim._output.step_values import Names
 from consim._state.node_state import Form
@@ -25,6 +26,7 @@ class Findings:
     named: set[str] = dataclasses.field(default_factory=set)  # the state whose owner has been checked
     computes_loss: bool = False  # the model's outputs include its loss, as those of Hugging Face models do
     output_bytes: int = 0  # size of the model's outputs for one sample
+    fastest_step: tuple[float, int] = (math.inf, 1)  # its CPU time in seconds, and its batch size
     value_names: Names = dataclasses.field(default_factory=Names)  # those that steps return or log
     notes: list[str] = dataclasses.field(default_factory=list)
     reported: int = 0  # the number of notes that the engine has taken

@@ -33,6 +33,7 @@ class Guards:
         self._iterators = [(slot, one, position(one)) for slot, one in outside.iterators]
         self._set_by_callbacks: set[str] = set()
         self._names = outside.names | of_optimizer.names
+        self.has_handles = outside.has_handles or of_optimizer.has_handles
         self.is_trial, self._process = True, os.getpid()
 
     def shared_changes(self) -> tuple[list[str], list[str]]:
@@ -48,10 +49,15 @@ class Guards:
         return values, [one.name for one in changes if one.slot.key is reach.WHOLE]
 
     def after_step(self) -> None:
-        kept = [one.name for one in self._shared.changes() if _keeps_tensor(one)]
-        for name in (self.shared_changes()[0] + kept)[:3]:
+        changes = list(self._shared.changes())
+        kept = [one.name for one in changes if _keeps_tensor(one)]
+        names = [*self.shared_changes()[0], *kept][:3]
+        for name in names:
             if name not in self._set_by_callbacks:
                 self._findings.note(_SHARED.format("a step", name))
+        for one in changes[:1] if not names and os.getpid() != self._process else ():
+            if one.name not in self._set_by_callbacks:
+                self._findings.note(f"a step changes {one.name} only in a worker process; pass processes=False")
 
     def after_update(self) -> None:
         for one in self.of_optimizer.changes():

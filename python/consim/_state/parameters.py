@@ -6,7 +6,7 @@ import contextlib
 import functools
 import math
 import weakref
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import numpy
@@ -14,12 +14,14 @@ import torch
 from torch import Tensor
 
 from consim import _engine
+from consim._state import mapped_rows
+from consim._state.mapped_rows import LARGE_ROW
 from consim._state.reach import Slot
 from consim._state.snapshot import is_dense, viewed_tensor
 from consim._torch import compat
 from consim._torch.nested import tensor_of
 
-LARGE_ROW, _LARGE_PARAMETER = 1 << 21, 1 << 16  # elements; below these, a hook costs more than it saves
+_LARGE_PARAMETER = 1 << 16  # elements; below this, a hook costs more than it saves
 
 
 class Parameters:
@@ -39,6 +41,7 @@ class Parameters:
         self.row: Tensor | None = None
         self.sparse: dict[int, Tensor] = {}
         self._addresses: list[int] = []
+        self._mapping: Callable[[], numpy.ndarray | None] | None = None  # a weak reference
 
     def split(self, row: Tensor) -> list[Tensor]:
         """Views of a row in the shapes of the parameters."""
@@ -58,6 +61,15 @@ class Parameters:
         if self.row is not None and self._are_in_row():
             return self.row
         return self.bind(self._new_row())
+
+    def map(self, values: Any) -> bool:
+        """Makes the row a copy-on-write mapping of the values, if the engine has them in a file, until `release`."""
+        if self.row is not None or self._device.type != "cpu" or (place := mapped_rows.place_of(values)) is None:
+            return False
+        copy = mapped_rows.copy_on_write(place, self.size)
+        self._mapping = weakref.ref(copy)  # it lives as long as any view of the row
+        self.bind(torch.from_numpy(copy))
+        return True
 
     def _new_row(self) -> Tensor:
         if self._spare is None or self.size < LARGE_ROW or self._device.type != "cpu":
@@ -82,6 +94,9 @@ class Parameters:
             self.unbind()
             if (row := survivor()) is not None:
                 self.bind(row)
+        if self._mapping is not None and (copy := self._mapping()) is not None:
+            mapped_rows.detach(copy)
+        self._mapping = None
 
     @functools.cached_property
     def _nothing(self) -> list[Tensor]:

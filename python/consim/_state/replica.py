@@ -119,7 +119,8 @@ class Replica:
     def loaded(self, rows: Rows) -> Iterator[None]:
         """Makes it active, with these parameters and buffers."""
         with self.active():
-            self.parameters.allocated().copy_(tensor_of(rows.parameters))
+            if self.keeps_row or not self.parameters.map(rows.parameters):
+                self.parameters.allocated().copy_(tensor_of(rows.parameters))
             self.load_state(rows.state, rows.choice.is_own)
             yield
 

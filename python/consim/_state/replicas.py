@@ -22,8 +22,8 @@ from consim._state.attributes import Attributes
 from consim._state.findings import Findings
 from consim._state.frozen import FrozenWeights
 from consim._state.guards import Guards
+from consim._state.mapped_rows import LARGE_ROW
 from consim._state.node_state import row_slots
-from consim._state.parameters import LARGE_ROW
 from consim._state.replica import TRIAL, Common, Replica, Rows
 from consim._state.snapshot import Containers, are_same, is_dense
 from consim._torch import compat, torch_state
@@ -104,10 +104,14 @@ class Replicas:
         self.attributes = Attributes(Vocabulary([*inside.code, *code]), objects)
 
     @property
+    def maps_rows(self) -> bool:
+        """Whether the engine should keep its rows where workers can map them (mapped_rows.py)."""
+        return self.first.device.type == "cpu" and self.first.size >= LARGE_ROW
+
+    @property
     def moves_gradients(self) -> bool:
         """Whether steps use `Parameters.gradient_in`. The caller's own model gets no hooks."""
-        is_large = self.first.device.type == "cpu" and self.first.size >= LARGE_ROW
-        return is_large and compat.HAS_GRADIENT_HOOKS and not self.is_borrowed
+        return self.maps_rows and compat.HAS_GRADIENT_HOOKS and not self.is_borrowed
 
     def make(self) -> Replica:
         with self.common.turn:

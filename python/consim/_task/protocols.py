@@ -109,6 +109,8 @@ class Timing(Protocol):
 class Training(Timing, Protocol):
     """One run that trains."""
 
+    in_processes: bool
+
     @property
     def nodes(self) -> Nodes: ...
     def use_rounds(self, rounds: _engine.Rounds, /) -> None: ...
@@ -135,12 +137,13 @@ class Worker(Protocol):
 
 class Mlp(Protocol):
     kernel: _engine.MlpKernel
+    arrays: tuple[Array, Array, Array] | None
 
 
 class Nodes(Protocol):
     """The nodes' own modules and optimizers: python_models.h and python_optimizer.cpp."""
 
-    def start(self, nodes: int, /) -> None: ...
+    def start(self, nodes: int, /) -> int: ...
     def attributes(self, node: int, /) -> bytes: ...
     def set_attributes(self, node: int, attributes: bytes, /) -> None: ...
     def call_round_hook(self, is_end: bool, node: int, step: int, x: Array, buffers: Array, /) -> None: ...

@@ -74,7 +74,7 @@ class Task:
 class Options:
     """The caller's wishes for the execution."""
 
-    in_processes: bool | None = None  # None: if threads would be serialized
+    in_processes: bool | None = None  # None: the run chooses (parallelism.py)
     backend: str = "auto"
     allows_kernels: bool = True
     threads: int | None = None  # the cores, if known; with `in_processes`, the number of processes

@@ -35,7 +35,7 @@ from consim._backend.rows import Host
 from consim._cost.operators import Call
 from consim._data.batches import Batches, Settings
 from consim._data.samples import UserSamples
-from consim._gradients import kernels, processes
+from consim._gradients import kernels, parallelism, processes
 from consim._gradients.nodes import LocalNodes, Nodes
 from consim._gradients.plain_mlp import PlainMlp
 from consim._gradients.worker import Worker
@@ -63,7 +63,7 @@ class Plan:
 
     uses_kernels: bool
     batching: choice.Batching | None
-    in_processes: bool
+    in_processes: bool  # in any case; a long run may choose them too
 
 
 class Runner:
@@ -195,7 +195,7 @@ class Training:
             self._holds_rows = choice.holds_rows(runner.options.backend, self.replicas.first)
             with task.train.unopened():
                 self._plan = runner.plan = self._choose_plan(settings)
-        self.uses_kernels, self._reserved = self._plan.uses_kernels, 0
+        self.uses_kernels, self.in_processes, self._reserved = self._plan.uses_kernels, self._plan.in_processes, 0
         if self.optimizer:
             runner.client_state.note_stale_context(self.optimizer.reads, findings.note)
             self._reserved = choice.place_optimizer(self.optimizer, self.replicas.first, settings.nodes)
@@ -218,7 +218,8 @@ class Training:
             initial_buffers=self.replicas.initial_state,
             local_samples=local_test.sizes if local_test else numpy.zeros(0, numpy.int64),
             numerics=" in use" * self.uses_kernels + calls + ", device backend" * self._holds_rows,
-            in_processes=self._plan.in_processes,
+            in_processes=self.in_processes,
+            maps_rows=self.replicas.maps_rows and not self._holds_rows,
             moves_gradients=bool(self.replicas.moves_gradients),
             buffer_owners=self._runner.client_state.owners(first),
             has_round_hooks=self.replicas.has_round_hooks,
@@ -226,6 +227,12 @@ class Training:
 
     def use_rounds(self, rounds: _engine.Rounds) -> None:
         self._rounds = rounds
+        sets = self._runner.task.data.sets.values()
+        has_handles = any(isinstance(one, UserSamples) and one.reach.has_handles for one in sets)
+        if self._may_choose_processes and not (self.in_processes or self._has_fast_path or has_handles):
+            steps = rounds.steps * rounds.nodes / self._workers
+            with self.precision.step():
+                self.in_processes = parallelism.repays_processes(self, steps, self._settings.batch_size)
         if self.optimizer:
             epoch = len(self.batches.train) // self._settings.nodes // self._settings.batch_size
             self.optimizer.check_unit([epoch, rounds.length(0)])
@@ -239,8 +246,7 @@ class Training:
     def model_bytes(self, nodes: int) -> int:
         """Estimates the host memory of the nodes' replicas after two steps."""
         first, common = self.replicas.first, self.replicas.common
-        is_fast = self._plan.batching or (self.uses_kernels and PlainMlp.of(first))
-        if self._runner.is_built_in or (is_fast and not self.optimizer):
+        if self._runner.is_built_in or (self._has_fast_path and not self.optimizer):
             return 0
         tensors = sum(
             size_of(one)
@@ -250,7 +256,8 @@ class Training:
         tensors += first.findings.attribute_bytes + 4 * first.size * (4 * first.size * nodes <= _KEPT_BYTES)
         return nodes * (_MODULE_BYTES * len(first.inside.modules) + tensors * (first.device.type == "cpu"))
 
-    def start_nodes(self, nodes: int) -> None:
+    def start_nodes(self, nodes: int) -> int:
+        """Returns the number of processes among which the nodes are spread, or 0."""
         self._pool.close()
         self.replicas.common.spare_rows.clear()
         self.replicas.common.rounds = self._rounds
@@ -258,9 +265,10 @@ class Training:
         self._pool.hosts = min(nodes, self._workers)
         self.replicas.common.keeps_rows = 4 * self.replicas.first.size * nodes <= _KEPT_BYTES
         self.local_nodes = LocalNodes(self.replicas, self.precision, self.optimizer, self._runner.client_state)
+        return self._pool.hosts if self.in_processes else 0
 
     def host_of(self, node: int) -> Any:
-        is_local = self._only_worker or not self._plan.in_processes
+        is_local = self._only_worker or not self.in_processes
         return self.local_nodes if is_local else self._pool.process(node % self._pool.hosts)
 
     def make_backend(self, host: Any, nodes: int) -> Backend | None:
@@ -268,8 +276,8 @@ class Training:
         runner, plan = self._runner, self._plan
         batching = plan.batching if plan.batching and nodes >= plan.batching.min_nodes else None
         if not (self._holds_rows or batching):
-            self.shares_process = self._workers > 1 and not plan.in_processes
-            runner.is_parallel = self._workers > 1 or plan.in_processes
+            self.shares_process = self._workers > 1 and not self.in_processes
+            runner.is_parallel = self._workers > 1 or self.in_processes
             return None
         if plan.in_processes or runner.options.requested_threads > self.threads_per_gradient:
             name = "processes" if plan.in_processes else "threads"
@@ -282,7 +290,7 @@ class Training:
         return backend
 
     def make_worker(self) -> Worker | processes.ProcessWorker:
-        return self._only_worker or (self._pool.make_worker() if self._plan.in_processes else self.make_local_worker())
+        return self._only_worker or (self._pool.make_worker() if self.in_processes else self.make_local_worker())
 
     def make_local_worker(self) -> Worker:
         torch.get_num_threads()  # a thread's first such call resets it to the last count that any thread has set
@@ -305,19 +313,19 @@ class Training:
         self.uses_kernels = options.allows_kernels and self._suits_kernels()
         size = 2 if runner.is_built_in else settings.batch_size  # enough for batch norm
         batch = trial.read_batch(self, min(size, len(self.batches.train)))
-        trial.train_node(self, self.optimizer, batch, self._holds_rows, runner.client_state)
+        gradient = trial.train_node(self, self.optimizer, batch, self._holds_rows, runner.client_state)
         if runner.plan:
             return runner.plan
         self.uses_kernels = self.uses_kernels and self._suits_kernels()
         if self.uses_kernels and not (runner.is_built_in or PlainMlp.of(self.replicas.first)):
-            self.uses_kernels = trial.kernels_agree(self, batch)  # the native build always uses them
+            self.uses_kernels = trial.kernels_agree(self, batch, gradient)  # the native build always uses them
         # On a CPU, the code of a custom Dataset keeps its parallel workers.
         task = runner.task
         suits_cpu = (options.backend, task.device) == ("auto", "cpu") and not isinstance(task.train, UserSamples)
         batching = None
         if options.allows_kernels and (self._holds_rows or suits_cpu):
             batching = choice.find_batching(self, settings.batch_size, settings.nodes, self._holds_rows)
-        in_processes = self._wants_processes() if options.in_processes is None else options.in_processes
+        in_processes = options.in_processes or (self._may_choose_processes and parallelism.needs_processes(self.replicas))
         if in_processes and not processes.can_train_in_forks():
             runner.findings.note(
                 "processes has no effect, since this PyTorch can't train in forks; threads are used instead"
@@ -331,19 +339,14 @@ class Training:
             return False
         return kernels.suit(first.model) or (self.micro_batch_size is None and PlainMlp.of(first) is not None)
 
-    def _wants_processes(self) -> bool:
-        findings, guards = self._runner.findings, self.replicas.guards
-        take_turns = findings.draws or findings.attribute_bytes or self.replicas.is_borrowed
-        if self._holds_rows or self._workers < 2 or not take_turns or not processes.can_train_in_forks():
-            return False
-        shared = [one.name for one in guards.of_optimizer.changes()]
-        for name in shared or ([] if findings.draws else sum(guards.shared_changes(), [])):
-            findings.note(
-                f"threads take turns, so that all steps can update {name}; with processes=… they run in parallel, and "
-                "each process updates only its own copy"
-            )
-            return False
-        return True
+    @property
+    def _may_choose_processes(self) -> bool:
+        return self._runner.options.in_processes is None and self._workers > 1 and not self._holds_rows
+
+    @property
+    def _has_fast_path(self) -> bool:
+        """Whether steps are shared calls or those of a plain MLP, which need no replica for each node."""
+        return bool(self._plan.batching or (self.uses_kernels and PlainMlp.of(self.replicas.first)))
 
 
 _SECOND_BACKWARD = (

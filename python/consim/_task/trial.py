@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import time
 
 import numpy
 import torch
@@ -44,8 +45,10 @@ def read_batch(training: Setup, size: int) -> Batch:
 
 def train_node(
     training: Setup, optimizer: Optimizer | None, batch: Batch, holds_rows: bool, owners: ClientState
-) -> None:
-    """Takes a round of two steps as a node would, and records what they change."""
+) -> numpy.ndarray | None:
+    """Takes a round of two steps as a node would, and records what they change.
+
+    Returns the gradient of the first step if `kernels_agree` can use it."""
     replicas, findings = training.replicas, training.replicas.findings
     worker, rows = Worker(training), replicas.initial_rows()
     replicas.attributes.initial = b""
@@ -59,10 +62,14 @@ def train_node(
     if training.micro_batch_size is not None:
         worker.trial_step(rows, 1, batch)  # finds where the loss is computed, on which the weights depend
         worker.check_micro_batches(rows, batch.copy(), training.micro_batch_size)
-    outcomes, state = [], rows.state.copy()
+    outcomes, state, gradient = [], rows.state.copy(), None
     replicas.try_round_hook(node, rows, round_hooks.START)
     for is_last in (False, True):
+        begin = time.thread_time()
         outcome, drew = worker.trial_step(rows, 1, batch, node)
+        findings.fastest_step = min(findings.fastest_step, (time.thread_time() - begin, batch.size))
+        if training.uses_kernels and not (is_last or optimizer or replicas.has_round_hooks):
+            gradient, rows = rows.out, rows._replace(out=numpy.empty_like(rows.out))
         outcomes.append(outcome)
         findings.draws |= drew
         if optimizer:
@@ -89,6 +96,7 @@ def train_node(
     del node
     replicas.write_initial(rows.parameters)
     _check_repeatable(training, rows._replace(state=state), batch, outcomes[0].loss)
+    return gradient
 
 
 def _note_views(node: Replica, views: set[str]) -> None:
@@ -126,9 +134,10 @@ def _check_repeatable(training: Setup, rows: Rows, batch: Batch, first_loss: flo
         loss = worker.trial_step(rows, seed, batch)[0].loss
         return loss == first_loss or (math.isnan(loss) and math.isnan(first_loss))
 
-    inside, is_repeatable = replicas.first.inside, is_same(1)
+    inside = replicas.first.inside
     findings.draws |= bool(inside.generators or training.shared_generators) or replicas.first.device.type != "cpu"
     findings.draws = findings.draws or not is_same(2)  # within torch.random.fork_rng, draws leave no trace
+    is_repeatable = not findings.draws or is_same(1)
     values, grown = replicas.guards.shared_changes()
     if not is_repeatable and values + grown:
         raise _engine.InputError(
@@ -160,13 +169,15 @@ def check_single_samples(training: Setup, rounds: _engine.Rounds, batch_size: in
         ) from error
 
 
-def kernels_agree(training: Setup, batch: Batch) -> bool:
+def kernels_agree(training: Setup, batch: Batch, with_kernels: numpy.ndarray | None) -> bool:
     """Compares a gradient with PyTorch's. The kernels round exact zeros, which matters to a ReLU or a sign."""
-    gradients = []
-    for flag in (True, False):
-        training.uses_kernels, rows = flag, training.replicas.initial_rows()
+
+    def gradient(uses_kernels: bool) -> numpy.ndarray:
+        training.uses_kernels, rows = uses_kernels, training.replicas.initial_rows()
         Worker(training).trial_step(rows, 1, batch)
-        gradients.append(torch.from_numpy(rows.out))
+        return rows.out
+
+    gradients = list(map(torch.from_numpy, (gradient(True) if with_kernels is None else with_kernels, gradient(False))))
     noise = 1e-4 * gradients[1].norm()  # such as the gradient of a bias before batch norm
     pairs = zip(*map(training.replicas.first.parameters.split, gradients))
     return all((fast - exact).norm() <= 0.03 * exact.norm() + noise for fast, exact in pairs)

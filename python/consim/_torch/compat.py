@@ -33,6 +33,7 @@ _saved_tensor_hooks: Any = getattr(torch._C._autograd, "_top_saved_tensors_defau
 SHOWS_AUTOGRAD_MODES = _saved_tensor_hooks is not None
 
 _HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_pre_hooks")
+_GLOBAL_HOOKS = tuple(f"_global{name}" for name in _HOOKS)
 _TENSOR_HOOKS = ("_backward_hooks", "_post_accumulate_grad_hooks")[: 1 + HAS_GRADIENT_HOOKS]
 
 _sequence_number: Any = getattr(torch.autograd, "_get_sequence_nr", None)
@@ -125,9 +126,9 @@ def is_compiled(module: nn.Module) -> bool:
 
 def is_unmodified(module: nn.Module) -> bool:
     """Whether calling the module runs only its class's own code."""
-    hooks = (getattr(module, name, None) or getattr(nn.modules.module, f"_global{name}", None) for name in _HOOKS)
-    is_original = type(module).forward.__module__ == type(module).__module__ and "forward" not in vars(module)
-    return is_original and not any(hooks)
+    own, kind = vars(module), type(module)
+    has_hooks = any(map(own.get, _HOOKS)) or any(map(vars(nn.modules.module).get, _GLOBAL_HOOKS))
+    return not has_hooks and kind.forward.__module__ == kind.__module__ and "forward" not in own
 
 
 def is_plain_autograd() -> bool:

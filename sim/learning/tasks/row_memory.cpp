@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,6 +14,7 @@
 #include <new>
 #include <utility>
 
+#include "base/check.h"
 #include "base/errors.h"
 #include "sim/learning/tasks/row_owner.h"
 
@@ -21,6 +23,7 @@ namespace {
 
 constexpr std::align_val_t kRowAlignment{64};
 constexpr std::size_t kHugePage = std::size_t{2} << 20, kSlab = 8 * kHugePage;
+constexpr FilePlace kNoFile{-1, 0};
 
 std::size_t rounded_up(std::size_t bytes, std::size_t unit) {
   return (std::max<std::size_t>(bytes, 1) + unit - 1) / unit * unit;
@@ -29,9 +32,9 @@ std::size_t rounded_up(std::size_t bytes, std::size_t unit) {
 // The allocations of all RowMemory objects, by address.
 class Allocations {
  public:
-  void add(const std::shared_ptr<void>& owner, std::size_t bytes) {
+  void add(const std::shared_ptr<void>& owner, std::size_t bytes, FilePlace file) {
     const std::lock_guard guard(mutex_);
-    entries_[key(owner.get())] = {owner, bytes};
+    entries_[key(owner.get())] = {owner, bytes, file};
   }
   /// Returns the size of the removed allocation.
   std::size_t remove(const void* first) {
@@ -39,18 +42,22 @@ class Allocations {
     const auto entry = entries_.extract(key(first));
     return entry ? entry.mapped().bytes : 0;
   }
-  std::shared_ptr<void> find(const void* address) {
+  /// Returns the owner of the address, and its place if the descriptor isn't negative.
+  std::pair<std::shared_ptr<void>, FilePlace> find(const void* address) {
     const std::lock_guard guard(mutex_);
     const auto next = entries_.upper_bound(key(address));
-    if (next == entries_.begin()) return nullptr;
+    if (next == entries_.begin()) return {nullptr, kNoFile};
     const auto& [first, entry] = *std::prev(next);
-    return key(address) - first < entry.bytes ? entry.owner.lock() : nullptr;
+    if (key(address) - first >= entry.bytes) return {nullptr, kNoFile};
+    const auto within = static_cast<std::int64_t>(key(address) - first);
+    return {entry.owner.lock(), {entry.file.descriptor, entry.file.offset + within}};
   }
 
  private:
   struct Entry {
     std::weak_ptr<void> owner;
     std::size_t bytes = 0;
+    FilePlace file = kNoFile;
   };
   static std::uintptr_t key(const void* at) { return reinterpret_cast<std::uintptr_t>(at); }
 
@@ -66,7 +73,14 @@ Allocations& all_allocations() {
 
 }  // namespace
 
-std::shared_ptr<void> owner_of_row(const void* address) { return all_allocations().find(address); }
+std::shared_ptr<void> owner_of_row(const void* address) {
+  return all_allocations().find(address).first;
+}
+
+std::optional<FilePlace> file_of_row(const void* address) {
+  const FilePlace place = all_allocations().find(address).second;
+  return place.descriptor >= 0 ? std::optional(place) : std::nullopt;
+}
 
 RowMemory::RowMemory(std::size_t row_bytes, std::string scratch)
     : stride_(rounded_up(row_bytes, static_cast<std::size_t>(kRowAlignment))),
@@ -82,10 +96,22 @@ RowMemory::RowMemory(std::size_t row_bytes, std::string scratch)
 RowMemory::~RowMemory() {
   for (const std::shared_ptr<void>& allocation : allocations_) {
     const std::size_t bytes = all_allocations().remove(allocation.get());
-    // A forked process inherits the remaining views, so it needs their memory too.
-    if (allocation.use_count() > 1) madvise(allocation.get(), bytes, MADV_DOFORK);
+    // A later fork inherits the remaining views, so it needs their memory too. An earlier one has
+    // the file open, which would keep the pages that nothing views.
+    if (allocation.use_count() > 1)
+      madvise(allocation.get(), bytes, MADV_DOFORK);
+    else if (file_ >= 0)
+      madvise(allocation.get(), bytes, MADV_REMOVE);
   }
   if (file_ >= 0) close(file_);
+}
+
+// `ulimit -f` applies to this file too, and exceeding it would end the process.
+void RowMemory::make_mappable() {
+  CONSIM_ASSERT(rows_ == 0, rows_);
+  rlimit size{};
+  if (file_ < 0 && getrlimit(RLIMIT_FSIZE, &size) == 0 && size.rlim_cur == RLIM_INFINITY)
+    file_ = memfd_create("consim-rows", MFD_CLOEXEC);
 }
 
 std::byte* RowMemory::take() {
@@ -122,7 +148,8 @@ void RowMemory::allocate() {
 }
 
 void RowMemory::add_rows(std::byte* first, std::size_t bytes) {
-  all_allocations().add(allocations_.back(), bytes);
+  all_allocations().add(allocations_.back(), bytes,
+                        {file_, static_cast<std::int64_t>(file_bytes_)});
   for (std::size_t row = bytes / stride_; row-- > 0; ++rows_)
     free_.push_back(first + row * stride_);
 }
@@ -134,18 +161,19 @@ void RowMemory::allocate_in_file() {
   const auto end = static_cast<off_t>(file_bytes_);
   int error = EINTR;
   while (error == EINTR) error = posix_fallocate(file_, end, static_cast<off_t>(bytes));
+  if (error != 0 && scratch_.empty()) throw std::bad_alloc();
   if (error != 0)
     base::refuse_file(scratch_,
                       std::string("can't hold the state of the nodes: ") + std::strerror(error));
-  std::byte* first = map(bytes);
+  add_rows(map(bytes), bytes);
   file_bytes_ += bytes;
-  add_rows(first, bytes);
 }
 
 // Forked worker processes don't inherit the mapping, or they would keep a copy of every page that
 // changes later.
 std::byte* RowMemory::map(std::size_t bytes) {
-  const int sharing = file_ >= 0 ? MAP_SHARED : MAP_PRIVATE | MAP_ANONYMOUS;
+  const int of_file = scratch_.empty() ? MAP_SHARED | MAP_POPULATE : MAP_SHARED;
+  const int sharing = file_ >= 0 ? of_file : MAP_PRIVATE | MAP_ANONYMOUS;
   void* pages =
       mmap(nullptr, bytes, PROT_READ | PROT_WRITE, sharing, file_, static_cast<off_t>(file_bytes_));
   if (pages == MAP_FAILED) throw std::bad_alloc();

@@ -3,6 +3,7 @@
 // Memory that is given back is reused before more is allocated, so `rows()` is the peak number of
 // rows in use. With a scratch folder, the rows live in a file there, and the operating system keeps
 // in RAM only what fits. The file has no name, so nothing is left behind if the process is killed.
+// After `make_mappable`, rows in RAM are in a file too, so that workers can map them (row_owner.h).
 //
 //   RowMemory memory(d * sizeof(float));
 //   std::byte* row = memory.take();      // aligned to 64 bytes; the contents are unspecified
@@ -28,6 +29,9 @@ class RowMemory {
   RowMemory(const RowMemory&) = delete;
   RowMemory& operator=(const RowMemory&) = delete;
 
+  /// Keeps rows in a file in RAM, unless they have a file or the system offers none. Requires that
+  /// no row has been taken.
+  void make_mappable();
   std::byte* take();
   void give_back(std::byte* row);
   /// Returns the peak number of rows in use.

@@ -69,6 +69,8 @@ class RowPool {
     std::byte* data = slot(id).data.load(std::memory_order_acquire);
     return data != nullptr ? data : attach(id);
   }
+  /// See RowMemory::make_mappable.
+  void make_mappable() { shared_->memory.make_mappable(); }
   /// With a mirror, only one thread may use the pool.
   void set_mirror(RowMirror* mirror) { mirror_ = mirror; }
   /// Declares that only the mirror has the row's values, so that `data` has to download them.

@@ -1,0 +1,58 @@
+"""Chooses between worker threads and worker processes. Both give bitwise the same results, so timings may decide.
+
+Threads share Python's lock, which even a step of ResNet-20 holds for a tenth of its time, and PyTorch's random
+generator. A process costs a fork, and then less in each step than the lock does. But what the user's code changes
+outside the model stays in that process, so such code keeps its threads."""
+
+from __future__ import annotations
+
+import time
+
+from consim._gradients import processes
+from consim._gradients.worker import Setup, Worker
+from consim._state.replicas import Replicas
+from consim._torch import compat
+
+_SECONDS_PER_WORKER = 1.0  # of computation; a fork and its first step take about a tenth of that
+
+
+def needs_processes(replicas: Replicas) -> bool:
+    """Whether threads would have to take turns for whole steps."""
+    findings, guards = replicas.findings, replicas.guards
+    take_turns = findings.draws or findings.attribute_bytes or replicas.is_borrowed
+    if not take_turns or not processes.can_train_in_forks():
+        return False
+    shared = [one.name for one in guards.of_optimizer.changes()]
+    for name in shared or ([] if findings.draws else sum(guards.shared_changes(), [])):
+        findings.note(
+            f"threads take turns, so that all steps can update {name}; with processes=… they run in parallel, and "
+            "each process updates only its own copy"
+        )
+        return False
+    return True
+
+
+def repays_processes(training: Setup, steps_per_worker: float, batch_size: int) -> bool:
+    """Whether the run is long enough for processes, and its code can't tell them from threads."""
+    replicas = training.replicas
+    if not _is_self_contained(replicas):
+        return False
+    needed, (seconds, samples) = _SECONDS_PER_WORKER / max(steps_per_worker, 1e-9), replicas.findings.fastest_step
+    if seconds < needed <= seconds * batch_size / samples:  # the trial's smaller batch leaves it open
+        seconds = _time_of_step(training, batch_size)
+    return seconds >= needed and processes.can_train_in_forks()
+
+
+def _is_self_contained(replicas: Replicas) -> bool:
+    """A writer, a queue or a connection wouldn't work in a fork, and each would compile the model again."""
+    guards, inside = replicas.guards, replicas.first.inside
+    changes_shared = any(guards.shared_changes()) or any(guards.of_optimizer.changes())
+    return not (changes_shared or guards.has_handles or any(map(compat.is_compiled, inside.modules.values())))
+
+
+def _time_of_step(training: Setup, batch_size: int) -> float:
+    rows, batch = training.replicas.initial_rows(), training.batches.plain(training.batches.trial(batch_size, 0))
+    with (worker := Worker(training)).copy(rows) as replica:
+        begin = time.thread_time()
+        worker.trial_step(rows, 1, batch, replica)
+        return time.thread_time() - begin
