@@ -2,10 +2,12 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <thread>
 
 #include "apps/command.h"
 #include "apps/terminal/print.h"
@@ -207,9 +209,14 @@ int fetch_set(const FetchOptions& options) {
              {"  " + file.name, 1}},
             room().columns)});
     };
+    const auto wait = [&](std::chrono::seconds delay, const std::string& cause) {
+      live.clear();
+      print_note(fmt::format("consim: {}: {}; retrying in {} s", file.name, cause, delay.count()));
+      std::this_thread::sleep_for(delay);
+    };
     std::string from = options.address.empty() ? published.address : options.address;
     if (!from.ends_with('/')) from += '/';
-    models::download({from + file.name, path.string(), file.bytes, file.md5, progress});
+    models::download({from + file.name, path.string(), file.bytes, file.md5, progress, wait});
     live.clear();
     print_line(fmt::format("{}  {}", path.string(), size_text(file.bytes)));
   }

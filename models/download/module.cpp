@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 #include <openssl/evp.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <memory>
@@ -28,8 +30,22 @@ File open_file(const std::string& path, const char* mode) {
   return file;
 }
 
-// Finds the system's CA bundle. libcurl knows only the path on the distribution it was built for.
+constexpr std::array kNetworkErrors = {CURLE_COULDNT_RESOLVE_PROXY,
+                                       CURLE_COULDNT_RESOLVE_HOST,
+                                       CURLE_COULDNT_CONNECT,
+                                       CURLE_SSL_CONNECT_ERROR,
+                                       CURLE_OPERATION_TIMEDOUT,
+                                       CURLE_SEND_ERROR,
+                                       CURLE_RECV_ERROR,
+                                       CURLE_GOT_NOTHING,
+                                       CURLE_PARTIAL_FILE,
+                                       CURLE_HTTP2,
+                                       CURLE_HTTP2_STREAM};
+
+// Finds the CA bundle. libcurl knows only the path on the distribution it was built for.
 std::optional<std::string> certificates() {
+  if (const char* file = std::getenv("SSL_CERT_FILE"); file != nullptr && *file != '\0')
+    return file;
   for (const char* file : {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
                            "/etc/ssl/ca-bundle.pem"})
     if (std::filesystem::exists(file)) return file;
@@ -75,8 +91,22 @@ class Transfer {
     return code;
   }
 
-  std::string reason(CURLcode code) const {
-    return message_[0] != '\0' ? message_.data() : curl_easy_strerror(code);
+  DownloadAttempt outcome(CURLcode code) const {
+    DownloadAttempt attempt;
+    if (code != CURLE_OK)
+      attempt.error = message_[0] != '\0' ? message_.data() : curl_easy_strerror(code);
+    if (code == CURLE_PEER_FAILED_VERIFICATION)
+      attempt.error += "; SSL_CERT_FILE can name the certificates to trust";
+    attempt.is_network_error = std::ranges::find(kNetworkErrors, code) != kNetworkErrors.end();
+    long status = 0;
+    curl_off_t length = -1, delay = 0;
+    curl_easy_getinfo(handle_.get(), CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(handle_.get(), CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
+    curl_easy_getinfo(handle_.get(), CURLINFO_RETRY_AFTER, &delay);
+    attempt.status = static_cast<int>(status);
+    attempt.has_length = length >= 0;
+    attempt.retry_after = std::to_string(delay);
+    return attempt;
   }
 
  private:
@@ -90,20 +120,14 @@ class Transfer {
   std::array<char, CURL_ERROR_SIZE> message_{};
 };
 
-void fetch(const Download& what) {
+DownloadAttempt fetch(const Download& what) {
   Transfer transfer(what);
   CURLcode code = transfer.run();
   if (code == CURLE_RANGE_ERROR) {  // the server doesn't support range requests
     open_file(what.file + ".part", "wb");
     code = transfer.run();
   }
-  if (code != CURLE_OK)
-    throw base::InputError(
-        {.file = what.address,
-         .what = "can't be downloaded: " + transfer.reason(code),
-         .allowed = code == CURLE_PARTIAL_FILE || code == CURLE_OPERATION_TIMEDOUT
-                        ? "run the command again to resume the download"
-                        : ""});
+  return transfer.outcome(code);
 }
 
 std::string checksum(const std::string& path) {

@@ -6,6 +6,7 @@ keeps the wheel small: PyTorch, downloads, subword tokenization, and conversion 
 from __future__ import annotations
 
 import contextlib
+import errno
 import functools
 import hashlib
 import importlib
@@ -104,35 +105,49 @@ def write_script(
     built_in.write_script(model, shape, outputs, tensors, file)
 
 
-def fetch(address: str, part: str, progress: Callable[[int], None]) -> None:
-    """Downloads `address` into the file `part`, continuing after the bytes that it already has."""
+def fetch(address: str, part: str, progress: Callable[[int], None]) -> SimpleNamespace:
+    """Makes one request for the bytes that the file `part` lacks. Returns a `DownloadAttempt` of models/download.h."""
     import http.client
     import urllib.error
     import urllib.request
 
+    attempt = SimpleNamespace(error="", is_network_error=False, status=0, has_length=False, retry_after="")
     begin = os.path.getsize(part)
     request = urllib.request.Request(address, headers={"User-Agent": f"consim/{_engine.__version__}"})
     if begin > 0:
         request.add_header("Range", f"bytes={begin}-")
     try:
-        with urllib.request.urlopen(request, timeout=60) as answer:
-            missing = int(answer.headers.get("Content-Length", 0))
-            is_rest = answer.status == 206
-            with open(part, "ab" if is_rest else "wb") as file:
-                while piece := answer.read(1 << 16):
+        with urllib.request.urlopen(request, timeout=60) as answer:  # OpenSSL reads SSL_CERT_FILE
+            length = answer.headers.get("Content-Length", "")
+            attempt.status, attempt.has_length = answer.status or 0, length.isdecimal()
+            with open(part, "ab" if answer.status == 206 else "wb") as file:
+                end = file.tell() + (int(length) if attempt.has_length else 0)
+                while piece := answer.read1(1 << 16):  # `read` would lose what precedes a reset
                     file.write(piece)
-                    missing -= len(piece)
                     progress(file.tell())
-            if missing > 0:
-                raise ConnectionError("the connection broke off")
+                if file.tell() < end:
+                    raise ConnectionError("the connection broke off")
     except urllib.error.HTTPError as error:
-        answer = f"the server says {error.code} {error.reason}"
-        raise _engine.InputError(f"{address}: can't be downloaded: {answer}") from None
+        attempt.error, attempt.status = str(error), error.code
+        attempt.retry_after = error.headers.get("Retry-After", "")
     except (OSError, http.client.HTTPException) as error:
-        reason = getattr(error, "reason", error)
-        raise _engine.InputError(
-            f"{address}: can't be downloaded: {reason}; run the command again to resume the download"
-        ) from None
+        cause = error.reason if isinstance(error, urllib.error.URLError) else error
+        attempt.error, attempt.is_network_error = _diagnosis(cause)
+    return attempt
+
+
+def _diagnosis(cause: object) -> tuple[str, bool]:
+    """Returns the message for a failed request, and whether the network is the cause."""
+    import http.client
+    import socket
+    import ssl
+
+    text = str(cause) or type(cause).__name__
+    if isinstance(cause, ssl.SSLCertVerificationError):
+        return f"{text}; SSL_CERT_FILE can name the certificates to trust", False
+    of_connection = ConnectionError, TimeoutError, socket.timeout, socket.gaierror, ssl.SSLError
+    is_cut = isinstance(cause, (*of_connection, http.client.IncompleteRead, http.client.BadStatusLine))
+    return text, is_cut or getattr(cause, "errno", 0) in (errno.ENETDOWN, errno.ENETUNREACH, errno.EHOSTUNREACH)
 
 
 def md5_of(file: str) -> str:

@@ -76,8 +76,15 @@ const models::DownloadModule kDownloads = {
     .fetch =
         [](const models::Download& what) {
           const nb::gil_scoped_acquire lock;
-          from_python<void>("fetch", what.address, what.file + ".part",
-                            nb::cpp_function(what.progress));
+          const auto found = from_python<nb::object>("fetch", what.address, what.file + ".part",
+                                                     nb::cpp_function(what.progress));
+          models::DownloadAttempt attempt;
+          attempt.error = nb::cast<std::string>(found.attr("error"));
+          attempt.is_network_error = nb::cast<bool>(found.attr("is_network_error"));
+          attempt.status = nb::cast<int>(found.attr("status"));
+          attempt.has_length = nb::cast<bool>(found.attr("has_length"));
+          attempt.retry_after = nb::cast<std::string>(found.attr("retry_after"));
+          return attempt;
         },
     .md5_of = [](const std::string& file) { return from_python<std::string>("md5_of", file); },
 };

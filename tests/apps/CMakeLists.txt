@@ -29,7 +29,7 @@ endif()
 
 # Each file tests the native command as NAME, and pip's as pip_NAME. Plain `ctest` runs these of the latter, and
 # `ctest -C stress` also the others, which belong to the second tier.
-set(fast_with_pip advice clusters json moments released terminal)
+set(fast_with_pip advice clusters downloads json moments released terminal)
 if(CONSIM_TEST_PYTHON)
   list(APPEND fast_with_pip plot)  # Debian has no vl-convert
 endif()
@@ -90,6 +90,7 @@ consim_add_program_test(clusters)
 consim_add_program_test(continued)
 consim_add_program_test(data)
 consim_add_program_test(disturbed)
+consim_add_program_test(downloads)
 consim_add_program_test(estimate memory_limit)  # sanitizers keep freed memory
 consim_add_program_test(explain)
 consim_add_program_test(suggested_keys)

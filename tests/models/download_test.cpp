@@ -8,11 +8,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/test/unit_test.hpp>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <thread>
+#include <vector>
 
 #include "base/errors.h"
 #include "base/files.h"
@@ -39,12 +42,16 @@ struct Behaviour {
   bool has_ranges = true;
   std::size_t breaks_after = std::string::npos;  ///< bytes of an answer
   std::string sent = kContent;
+  std::string refusal = {};  ///< status and headers of a response without the file
 };
 
-/// Answers so many requests, one after the other.
+Behaviour refuses(const std::string& status) { return {.refusal = status}; }
+
+/// Answers requests one after the other, each with the next behavior, and then repeats the last.
 class Server {
  public:
-  Server(const Behaviour& behaviour, int requests) : socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
+  explicit Server(const std::vector<Behaviour>& script)
+      : socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
     sockaddr_in place{};
     place.sin_family = AF_INET;
     place.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -53,8 +60,9 @@ class Server {
     socklen_t size = sizeof place;
     ::getsockname(socket_, reinterpret_cast<sockaddr*>(&place), &size);
     address_ = fmt::format("http://127.0.0.1:{}/data.bin", ntohs(place.sin_port));
-    thread_ = std::jthread([this, behaviour, requests] {
-      for (int i = 0; i < requests; ++i) answer(behaviour);
+    thread_ = std::jthread([this, script] {
+      std::size_t i = 0;
+      while (answer(script[i])) i = std::min(i + 1, script.size() - 1);
     });
   }
   ~Server() {
@@ -65,9 +73,9 @@ class Server {
   const std::string& address() const { return address_; }
 
  private:
-  void answer(const Behaviour& behaviour) const {
+  bool answer(const Behaviour& behaviour) const {
     const int client = ::accept(socket_, nullptr, nullptr);
-    if (client < 0) return;
+    if (client < 0) return false;
     std::string request(4096, '\0');
     request.resize(
         static_cast<std::size_t>(std::max<ssize_t>(0, ::read(client, request.data(), 4096))));
@@ -75,11 +83,14 @@ class Server {
     if (const auto range = request.find("bytes=");
         range != std::string::npos && behaviour.has_ranges)
       begin = std::stoul(request.substr(range + 6));
-    const std::string body = behaviour.sent.substr(begin);
+    std::string refusal = behaviour.refusal;
+    if (begin >= behaviour.sent.size()) refusal = "416 Range Not Satisfiable";
+    const std::string body = refusal.empty() ? behaviour.sent.substr(begin) : "";
     const std::string status =
-        begin == 0 ? "200 OK"
-                   : fmt::format("206 Partial Content\r\nContent-Range: bytes {}-{}/{}", begin,
-                                 behaviour.sent.size() - 1, behaviour.sent.size());
+        !refusal.empty() ? refusal
+        : begin == 0     ? "200 OK"
+                     : fmt::format("206 Partial Content\r\nContent-Range: bytes {}-{}/{}", begin,
+                                   behaviour.sent.size() - 1, behaviour.sent.size());
     const std::string text =
         fmt::format("HTTP/1.1 {}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n", status,
                     body.size()) +
@@ -91,6 +102,7 @@ class Server {
     }
     ::shutdown(client, SHUT_WR);
     ::close(client);
+    return true;
   }
 
   int socket_;
@@ -107,24 +119,36 @@ struct Case {
   base::TemporaryFolder folder;
   fs::path file = folder.file("new/data.bin");
 
+  std::vector<std::int64_t> delays;  ///< in seconds
+
   std::string fetch(const std::string& address) {
+    const auto wait = [&](std::chrono::seconds delay, const std::string&) {
+      delays.push_back(delay.count());
+    };
     try {
-      models::download(
-          {.address = address, .file = file.string(), .bytes = std::ssize(kContent), .md5 = kMd5});
+      models::download({.address = address,
+                        .file = file.string(),
+                        .bytes = std::ssize(kContent),
+                        .md5 = kMd5,
+                        .wait = wait});
       return "";
     } catch (const base::InputError& error) {
       return error.what();
     }
   }
+  std::string fetch_from(const std::vector<Behaviour>& script) {
+    return fetch(Server(script).address());
+  }
   bool has_part() const { return fs::exists(file.string() + ".part"); }
 };
+
+using Delays = std::vector<std::int64_t>;
 
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(a_file_gets_its_name_when_it_is_whole) {
   Case test;
-  const Server server({}, 1);
-  BOOST_TEST(test.fetch(server.address()) == "");
+  BOOST_TEST(test.fetch_from({Behaviour{}}) == "");
   BOOST_TEST((read(test.file) == kContent && !test.has_part()));
   BOOST_TEST(models::md5_of(test.file.string()) == kMd5);
 }
@@ -132,16 +156,64 @@ BOOST_AUTO_TEST_CASE(a_file_gets_its_name_when_it_is_whole) {
 BOOST_AUTO_TEST_CASE(a_download_that_broke_off_continues_where_it_was) {
   for (const bool has_ranges : {true, false}) {
     Case test;
-    {
-      const Server server({.breaks_after = 20'000}, 1);
-      BOOST_TEST(test.fetch(server.address()).find("can't be downloaded") != std::string::npos);
-      BOOST_TEST((!fs::exists(test.file) && test.has_part()));
-      BOOST_TEST(fs::file_size(test.file.string() + ".part") == 20'000u);
-    }
-    const Server server({.has_ranges = has_ranges}, has_ranges ? 1 : 2);
-    BOOST_TEST(test.fetch(server.address()) == "");
+    BOOST_TEST(test.fetch_from({{.breaks_after = 20'000}, refuses("404 Not Found")}).find("404") !=
+               std::string::npos);
+    BOOST_TEST((!fs::exists(test.file) && test.has_part()));
+    BOOST_TEST(fs::file_size(test.file.string() + ".part") == 20'000u);
+    BOOST_TEST(test.fetch_from({Behaviour{.has_ranges = has_ranges}}) == "");
     BOOST_TEST((read(test.file) == kContent && !test.has_part()));
   }
+}
+
+BOOST_AUTO_TEST_CASE(attempts_that_bring_new_data_are_repeated_promptly) {
+  Case test;
+  BOOST_TEST(test.fetch_from({Behaviour{.breaks_after = 3'000}}) == "");
+  BOOST_TEST((read(test.file) == kContent && test.delays == Delays(9, 1)));
+}
+
+BOOST_AUTO_TEST_CASE(the_delay_doubles_and_the_attempts_are_bounded) {
+  const Behaviour never_further{.has_ranges = false, .breaks_after = 3'000};
+  for (const Behaviour& behaviour :
+       {refuses("503 Busy"), refuses("429 Slow Down"), never_further}) {
+    Case test;
+    BOOST_TEST(test.fetch_from({behaviour}).find("(6 attempts)") != std::string::npos);
+    BOOST_TEST((test.delays == Delays{1, 2, 4, 8, 16}));
+  }
+  Case test;
+  BOOST_TEST(test.fetch_from({Behaviour{.breaks_after = 1}}).find("(100 attempts)") !=
+             std::string::npos);
+}
+
+BOOST_AUTO_TEST_CASE(the_server_may_ask_for_a_longer_delay) {
+  const auto busy = [](const std::string& time) {
+    return refuses("503 Busy\r\nRetry-After: " + time);
+  };
+  Case test;
+  BOOST_TEST(
+      test.fetch_from(
+          {busy("40"), busy("1"), busy("soon"), busy("Sun, 06 Nov 1994 08:49:37 GMT"), {}}) == "");
+  BOOST_TEST((test.delays == Delays{40, 2, 4, 8}));
+  BOOST_TEST(Case().fetch_from({busy("86400")}).find("asks to wait 86400 s") != std::string::npos);
+}
+
+BOOST_AUTO_TEST_CASE(a_permanent_refusal_is_not_retried) {
+  for (const std::string status : {"403", "404", "501"}) {
+    Case test;
+    BOOST_TEST(test.fetch_from({refuses(status + " No"), {}}).find("says " + status) !=
+               std::string::npos);
+    BOOST_TEST((test.delays.empty() && !test.has_part()));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_download_restarts_if_the_file_has_changed_between_attempts) {
+  const Behaviour former{.breaks_after = 20'000, .sent = std::string(30'000, 'x')};
+  Case test;
+  BOOST_TEST(test.fetch_from({former, {}}) == "");
+  BOOST_TEST((read(test.file) == kContent));
+  Case shorter;
+  BOOST_TEST(shorter.fetch_from({former, {.sent = "moved"}}).find("has 5 bytes") !=
+             std::string::npos);
+  BOOST_TEST(!shorter.has_part());
 }
 
 BOOST_AUTO_TEST_CASE(another_file_than_the_published_one_is_refused) {
@@ -150,17 +222,16 @@ BOOST_AUTO_TEST_CASE(another_file_than_the_published_one_is_refused) {
   for (const auto& [sent, says] : {std::pair{changed, "the file has the checksum"},
                                    std::pair{std::string("moved"), "the file has 5 bytes"}}) {
     Case test;
-    const Server server({.sent = sent}, 1);
-    BOOST_TEST(test.fetch(server.address()).find(says) != std::string::npos);
+    BOOST_TEST(test.fetch_from({Behaviour{.sent = sent}}).find(says) != std::string::npos);
     BOOST_TEST((!fs::exists(test.file) && !test.has_part()));
   }
 }
 
 BOOST_AUTO_TEST_CASE(a_server_that_isnt_there_leaves_nothing) {
   Case test;
-  BOOST_TEST(test.fetch("http://127.0.0.1:1/data.bin").find("can't be downloaded") !=
-             std::string::npos);
-  BOOST_TEST(!test.has_part());
+  const std::string closed = Server({Behaviour{}}).address();
+  BOOST_TEST(test.fetch(closed).find("can't be downloaded") != std::string::npos);
+  BOOST_TEST((!test.has_part() && test.delays == Delays{1, 2}));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
