@@ -131,6 +131,17 @@ class OtherTools(unittest.TestCase):
         self.assertEqual(consim.open_result("long.h5").status, "complete")
         self.assertFalse(pathlib.Path("requeued").exists())
 
+    def test_a_task_of_an_array_requeues_only_itself(self):
+        """Slurm's job_requeue2 takes a plain ID for the whole array if it is the array's, as that of one task is."""
+        for name, code in {**STAND_INS, "srun": "exit 143"}.items():
+            pathlib.Path(name).write_text(f"#!/bin/sh\n{code}\n", encoding="utf-8")
+            pathlib.Path(name).chmod(0o755)
+        (script,) = re.findall(r"(?s)```sh\n(#!/bin/bash.*?)```", (DOCS / "sweeps.md").read_text(encoding="utf-8"))
+        for job, task in (("70", "4"), ("71", "0")):
+            slurm = {"SLURM_JOB_ID": job, "SLURM_ARRAY_JOB_ID": "70", "SLURM_ARRAY_TASK_ID": task}
+            subprocess.run(["bash", "-c", script], env={"PATH": f"{os.getcwd()}:{os.defpath}", **slurm}, check=True)
+            self.assertEqual(pathlib.Path("requeued").read_text(encoding="utf-8"), f"requeue 70_{task}\n")
+
     @needs("transformers", "peft")
     def test_transformers_are_fine_tuned_with_and_without_lora(self):
         from peft import get_peft_model
