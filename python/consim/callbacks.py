@@ -11,6 +11,7 @@ from typing import Any, Optional, Union
 
 from consim import _engine
 from consim._output import metric_names
+from consim._resume import signals
 from consim.context import keyword
 
 Row = Mapping[str, float]
@@ -189,13 +190,15 @@ class Dispatcher:
         pass
 
     def __exit__(self, kind: Any, *error: object) -> None:
-        self._end("interrupted" if kind is KeyboardInterrupt else self.status)
+        is_interrupted = kind is KeyboardInterrupt or (kind is not None and _engine.signal_is_pending())
+        self._end("interrupted" if is_interrupted else self.status)
 
     def on_start(self, evaluations: list[Row]) -> None:
         self._has_started, self._reason = True, ""
         with self._alone(0, False):
             for callback in self._callbacks:
                 callback.on_start(self._path, [dict(row) for row in evaluations])
+        signals.wrap_handlers()
 
     def on_step(self, row: Row) -> str:
         return self._pass_on("on_step", row)

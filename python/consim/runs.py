@@ -18,7 +18,7 @@ from consim import _engine, topologies
 from consim._data import region_tables
 from consim._output import _notes
 from consim._output import progress as progress_bar
-from consim._resume import identity, rule_state
+from consim._resume import identity, rule_state, signals
 from consim._torch import loading, torch_state
 from consim.callbacks import Callback, Dispatcher, check_callbacks
 from consim.context import Context, Params, keyword
@@ -171,7 +171,7 @@ def run(
         'complete'
     """
     work = Work.of(locals())
-    with _notes.opened() as notes:
+    with signals.deferred(), _notes.opened() as notes:
         given, file = read(scenario)
         if resume and output is None and file and _engine.is_result_file(file):
             output = file
@@ -183,6 +183,7 @@ def run(
             with progress_bar.Bar(progress) as bar:
                 how: dict[str, Any] = {"resume": resume, "overwrite": overwrite, "progress": bar.show}
                 summary = execute(work, what, folder is not None, notes=notes, **how)
+            signals.raise_held()
         except BaseException as error:
             if folder is not None:
                 shutil.rmtree(folder, ignore_errors=True)
@@ -198,6 +199,8 @@ def run(
             raise failure
         if summary["status"] in ("diverged", "failed"):
             notes.mention(f"the run {summary['status']} after {summary['steps']} steps: {summary['reason']}")
+        if summary["status"] == "interrupted":
+            notes.mention(f"the run was interrupted after {summary['steps']} steps: {summary['reason']}")
     return result
 
 
@@ -428,7 +431,8 @@ def execute(
         with hooks:
             try:
                 given = hooks if work.callbacks else None
-                summary = resolved.execute(call.options, notes, progress=progress, callbacks=given, marker=marker)
+                poll = signals.polling(progress)
+                summary = resolved.execute(call.options, notes, progress=poll, callbacks=given, marker=marker)
             except NeedsNewInterpreter:
                 summary = interpreter.run(what, call.options, notes, marker)
             hooks.status = summary.status

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs, sweeps
 from consim._output import metric_names
-from consim._resume import rule_state
+from consim._resume import rule_state, signals
 from consim.context import Params
 
 if TYPE_CHECKING:
@@ -156,7 +156,8 @@ def study(
     while not stages or planned.advance():
         source = {"file": planned.sweep_file, "text": planned.sweep_text, "base_text": planned.base_text}
         stage = {**given, "output_dir": planned.folder, "set": None, "params": None}  # the base has these keys
-        stages.append(sweeps.execute(stage, source, warn, planned))
+        with signals.deferred():
+            stages.append(sweeps.execute(stage, source, warn, planned))
     return Study(planned, folder, stages[0])
 
 

@@ -16,6 +16,7 @@ from typing import Any
 from consim import _engine, runs
 from consim._output import _notes
 from consim._output.progress import Bar
+from consim._resume import signals
 from consim.callbacks import STOPPED_BY
 from consim.results import Result
 
@@ -102,6 +103,7 @@ class Execution:
                 "would stop a run at another step, choose another output_dir"
             )
         while not self.planned.is_over():
+            signals.raise_held()
             self._show_progress()
             # An executor has its own queue, so it gets all runs that are ready.
             claimed = self.planned.claim_ready(1 if self.executor is None else self.total)
@@ -138,6 +140,7 @@ class Execution:
 
     def _begin(self, i: int, run: dict[str, Any], begin_from: list[str]) -> list[str]:
         work = dataclasses.replace(self.work, callbacks=None) if self.all[i]["is_pilot"] else self.work
+        run = {**run, "replaces": _version_of(run["output"])}
         if self.executor is None:
             with Bar(self.progress, desc=self.all[i]["name"], leave=False) as bar:
                 return self._end(i, lambda: _make(run, begin_from, work, progress=bar.show))
@@ -149,6 +152,7 @@ class Execution:
         try:
             outcome = result()
         except Exception as error:
+            signals.raise_held()  # which is no failure of the run
             outcome = Outcome(f"{type(error).__name__}: {error}", vars(error).pop(_NOTES, []))
             if not isinstance(error, _engine.InputError) and outcome.status not in self.errors.values():
                 lines = traceback.format_exception(type(error), error, error.__traceback__)
@@ -204,6 +208,14 @@ def _may_be_writing(output: str) -> bool:
     return os.path.exists(output) and Result(output).attributes["status"] == "running"
 
 
+def _version_of(output: str) -> tuple[int, int] | None:
+    """Returns the size and modification time of a result, or None if it doesn't exist."""
+    with contextlib.suppress(FileNotFoundError):
+        found = os.stat(output)
+        return found.st_size, found.st_mtime_ns
+    return None
+
+
 def _make(
     run: dict[str, Any], begin_from: list[str], work: runs.Work, marker: str = "", progress: Any = None
 ) -> Outcome:
@@ -211,10 +223,12 @@ def _make(
     if marker and (_engine.signal_is_pending() or not pathlib.Path(marker).exists()):
         return Outcome("not started: the sweep was stopped, or the worker can't see output_dir")
     what = {"scenario": run["scenario"], "file": "", "set": {}, "output": run["output"]}
-    how = {"resume": not run["starts_over"], "overwrite": run["starts_over"], "keep_phases": run["keep_phases"]}
+    # A scheduler may requeue the task, which then resumes the result with which it has replaced the old one.
+    starts_over = run["starts_over"] and _version_of(run["output"]) in (run["replaces"], None)
+    how = {"resume": not starts_over, "overwrite": starts_over, "keep_phases": run["keep_phases"]}
     how.update(begin_from=begin_from, until=run["until"], marker=marker, progress=progress)
     idle: list[str] = []
-    with _notes.opened(warns=False) as sink:
+    with signals.deferred(), _notes.opened(warns=False) as sink:
         try:
             summary = runs.execute(work.for_scenario(what), what, notes=sink, on_idle=idle.extend, **how)
         except Exception as error:

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 from consim import _engine, runs
 from consim._fingerprint import evidence
 from consim._output import metric_names
-from consim._resume import identity, rule_state
+from consim._resume import identity, rule_state, signals
 from consim._torch import torch_state
 from consim.comparisons import table
 from consim.results import Result
@@ -169,7 +169,8 @@ def sweep(
         >>> done = consim.sweep("quadratic-ring", axes={"seed": [1, 2]}, tune=tune, output_dir="results")
         >>> best = done.tuned[""]["optimizer.learning_rate"]
     """
-    return execute(dict(locals()), _source(scenario, axes, tune and _with_metrics(tune, metrics)))
+    with signals.deferred():
+        return execute(dict(locals()), _source(scenario, axes, tune and _with_metrics(tune, metrics)))
 
 
 def execute(
@@ -228,6 +229,7 @@ def execute(
         warn([*notes, *planned.notes(), *reuse_notes])
         with Execution(planned, folder, arguments["executor"], work, arguments["progress"]) as stage:
             warn(stage.run())
+        signals.raise_held()
         if not planned.is_tuning:
             break
         with _planning(work, source) as notes:

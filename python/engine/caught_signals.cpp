@@ -15,12 +15,19 @@ int g_runs = 0;
 std::array<struct sigaction, base::kStopSignals.size()> g_before;
 
 std::atomic<bool> g_stop = false;
+std::atomic<bool> g_is_requested = false;
 std::atomic<int> g_caught = 0;
 std::atomic<std::int64_t> g_time = 0;
 
+void on_signal(int signal);
+
+// Keeps the handlers that the program has installed in the meantime.
 void restore() {
-  for (std::size_t i = 0; i < g_before.size(); ++i)
-    sigaction(base::kStopSignals[i], &g_before[i], nullptr);
+  for (std::size_t i = 0; i < g_before.size(); ++i) {
+    struct sigaction now{};
+    sigaction(base::kStopSignals[i], nullptr, &now);
+    if (now.sa_handler == on_signal) sigaction(base::kStopSignals[i], &g_before[i], nullptr);
+  }
 }
 
 void on_signal(int signal) {
@@ -35,12 +42,22 @@ void on_signal(int signal) {
   }
 }
 
+// Unlike signal.signal, this keeps the native action: its flags, and a handler that chains to
+// Python's, as that of faulthandler does.
+void replace_signal_handler(int number, nanobind::handle handler) {
+  struct sigaction action{};
+  sigaction(number, nullptr, &action);
+  nanobind::module_::import_("signal").attr("signal")(number, handler);
+  sigaction(number, &action, nullptr);
+}
+
 }  // namespace
 
 CaughtSignals::CaughtSignals() {
   const std::scoped_lock lock(g_mutex);
   if (g_runs++ > 0) return;
   g_stop = false;
+  if (g_is_requested) g_stop = true;
   g_caught = 0;
   for (std::size_t i = 0; i < g_before.size(); ++i)
     g_before[i] = base::catch_unless_ignored(base::kStopSignals[i], on_signal);
@@ -55,9 +72,21 @@ CaughtSignals::~CaughtSignals() {
 
 const std::atomic<bool>* CaughtSignals::stop() { return &g_stop; }
 
+void CaughtSignals::request_stop(bool is_requested) {
+  g_is_requested = is_requested;
+  if (is_requested) g_stop = true;
+}
+
 bool CaughtSignals::is_pending() {
   const std::scoped_lock lock(g_mutex);
-  return g_runs > 0 && g_stop;
+  return g_is_requested || (g_runs > 0 && g_stop);
+}
+
+void bind_signals(nanobind::module_& module) {
+  using namespace nanobind::literals;
+  module.def("signal_is_pending", &CaughtSignals::is_pending);
+  module.def("request_stop", &CaughtSignals::request_stop, "is_requested"_a);
+  module.def("replace_signal_handler", &replace_signal_handler, "number"_a, "handler"_a);
 }
 
 }  // namespace consim::python

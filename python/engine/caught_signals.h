@@ -8,6 +8,8 @@
 // time later, has its usual effect at once. Signals that the process ignores stay ignored.
 #pragma once
 
+#include <nanobind/nanobind.h>
+
 #include <atomic>
 
 namespace consim::python {
@@ -21,8 +23,12 @@ class CaughtSignals {
   CaughtSignals& operator=(const CaughtSignals&) = delete;
 
   static const std::atomic<bool>* stop();
-  /// Returns whether runs are stopping for a signal that Python hasn't seen yet.
+  /// While `is_requested`, all runs stop as for a signal, including those that start later.
+  static void request_stop(bool is_requested);
+  /// Returns whether runs are stopping for a request, or for a signal that Python hasn't seen yet.
   static bool is_pending();
 };
+
+void bind_signals(nanobind::module_& module);
 
 }  // namespace consim::python

@@ -282,6 +282,7 @@ void bind_runs(nb::module_& module) {
   bind_forecast(module);
   bind_resolved_run(module);
   bind_scenario_keys(module);
+  bind_signals(module);
 }
 
 }  // namespace consim::python

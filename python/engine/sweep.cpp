@@ -14,7 +14,6 @@
 #include <variant>
 #include <vector>
 
-#include "python/engine/caught_signals.h"
 #include "python/engine/given.h"
 #include "python/engine/values.h"
 #include "run/batch/schedule.h"
@@ -281,7 +280,6 @@ void bind_sweep(nb::module_& module) {
       .def("advance", &Sweep::advance)
       .def("trials", &Sweep::trials)
       .def("tuned", &Sweep::tuned);
-  module.def("signal_is_pending", &CaughtSignals::is_pending);
 }
 
 }  // namespace consim::python

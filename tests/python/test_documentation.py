@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import signal
 import tempfile
 import unittest
 
@@ -35,6 +36,11 @@ class Documentation(unittest.TestCase):
     def test_the_guide_to_large_models_estimates_a_run(self):
         needs = run_examples(DOCS / "large-models.md", {})["needs"]
         self.assertTrue(0 < needs.memory < needs.budget)
+
+    def test_the_guide_to_checkpoints_sets_a_time_limit(self):
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.getsignal(signal.SIGALRM))
+        names = run_examples(DOCS / "checkpoints.md", {}, "Signal handlers in Python")
+        self.assertEqual(names["consim"].open_result("limited.h5").status, "complete")
 
     @current
     def test_the_guide_to_timing_runs(self):

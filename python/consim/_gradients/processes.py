@@ -32,6 +32,7 @@ import torch
 
 from consim._gradients.worker import Worker, keep_averaged
 from consim._output import step_values
+from consim._resume import signals
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
 from consim._torch import torch_state
@@ -55,7 +56,7 @@ def _start(target: Callable[..., None], *arguments: Any) -> tuple[BaseProcess, C
     with their list of threads (CPython's gh-112275). So a fork that doesn't report in time is replaced."""
     for timeout in _START_TIMEOUTS:
         # No optimizer or rule may be running, since the child would inherit the locks of PyTorch that it holds.
-        with torch_state.alone(), _forking, warnings.catch_warnings():
+        with torch_state.alone(), _forking, signals.blocked_in_forks(), warnings.catch_warnings():
             warnings.simplefilter("ignore", DeprecationWarning)  # Python 3.12 warns of all forks with threads
             ours, theirs = multiprocessing.Pipe()
             _ends.add(ours)

@@ -29,6 +29,8 @@ from consim.launcher.wire import Block, Collective, Failure, Group, Spec, Timing
 # A rank is held back while its messages that the engine hasn't reached exceed one of these.
 MAX_BYTES_AHEAD, MAX_MESSAGES_AHEAD = 32 << 20, 4096
 
+_INTERRUPTED = "interrupted", "stopped by a signal"
+
 
 class _Posted(NamedTuple):
     """What a deadlock report says of a request."""
@@ -96,7 +98,8 @@ class Coordinator:
             if status == "complete" and self._table.has_diverged:
                 status, reason = "diverged", "the parameters aren't finite"
         except (Failure, _engine.InputError, OSError) as failure:
-            status, reason = "failed", str(failure)
+            is_stopping = _engine.signal_is_pending()  # a scheduler's signal may have ended the ranks too
+            status, reason = _INTERRUPTED if is_stopping else ("failed", str(failure))
         finally:
             reason = reason.encode(errors="replace").decode()
             self._run.set_message_size(self._run.settings()["message_size"] or self._table.model_bytes)
@@ -124,7 +127,7 @@ class Coordinator:
             if problem := self._run.check_output():
                 raise Failure(problem)
         self._processes.interrupt([rank.connection for rank in self._connected.values()])
-        return "interrupted", "stopped by a signal"
+        return _INTERRUPTED
 
     def _have_ended(self) -> bool:
         """Returns whether all processes have exited, and fails if one has done so too early."""

@@ -5,6 +5,7 @@ would initialize CUDA in the new process too."""
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import functools
 import inspect
@@ -67,7 +68,7 @@ def run(
         sys.stdout.flush()
         with subprocess.Popen([sys.executable, "-c", _START, folder, *sys.argv], stdin=subprocess.PIPE) as process:
             try:
-                process.communicate(pickle.dumps(sys.path))
+                _wait(process, pickle.dumps(sys.path))
             except KeyboardInterrupt:
                 process.send_signal(signal.SIGINT)
                 process.wait()
@@ -87,6 +88,16 @@ def run(
         function.returned.update(returned)
         notes.add(_NEW_PROCESS)
     return summary
+
+
+def _wait(process: subprocess.Popen[bytes], message: bytes | None) -> None:
+    """Sends `message` to the process, and interrupts it if a signal handler raises an exception before it ends."""
+    while not _engine.signal_is_pending():
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            process.communicate(message, timeout=0.1)
+            return
+        message = None
+    process.send_signal(signal.SIGINT)
 
 
 def main(folder: str) -> None:
