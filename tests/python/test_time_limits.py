@@ -12,6 +12,7 @@ import threading
 import time
 import unittest
 import warnings
+from unittest import mock
 
 import torch
 from environment import current, forks, launches
@@ -235,6 +236,22 @@ class Runs(TimeLimitTest):
         self.arm("rank", signal.SIGUSR2)
         with self.assertRaisesRegex(RuntimeError, "time is up"):
             consim.launch(program, {"topology": {"family": "ring", "nodes": 2}}, output="a.h5")
+        self.assertEqual(statuses("."), ["interrupted"])
+
+    @launches
+    @forks
+    def test_so_is_a_launch_in_a_new_interpreter(self):
+        caller = os.getpid()
+
+        def program():
+            torch.distributed.init_process_group("gloo")
+            os.kill(caller, signal.SIGUSR2)
+            threading.Event().wait()
+
+        self.handle(signal.SIGUSR2, RuntimeError("time is up"))
+        with mock.patch("consim._torch.forks.can_train", return_value=False):
+            with self.assertRaisesRegex(RuntimeError, "time is up"):
+                consim.launch(program, {"topology": {"family": "ring", "nodes": 2}}, output="a.h5")
         self.assertEqual(statuses("."), ["interrupted"])
 
 

@@ -15,6 +15,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Mapping
 from typing import Any
 
@@ -90,14 +91,14 @@ def run(
     return summary
 
 
-def _wait(process: subprocess.Popen[bytes], message: bytes | None) -> None:
+def _wait(process: subprocess.Popen[bytes], message: bytes) -> None:
     """Sends `message` to the process, and interrupts it if a signal handler raises an exception before it ends."""
-    while not _engine.signal_is_pending():
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            process.communicate(message, timeout=0.1)
-            return
-        message = None
-    process.send_signal(signal.SIGINT)
+    assert process.stdin is not None
+    with contextlib.suppress(BrokenPipeError), process.stdin:  # the caller reports an early exit
+        process.stdin.write(message)
+    while process.poll() is None and not _engine.signal_is_pending():
+        time.sleep(0.05)
+    process.send_signal(signal.SIGINT)  # which does nothing if it has ended
 
 
 def main(folder: str) -> None:
