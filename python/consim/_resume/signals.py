@@ -1,6 +1,6 @@
 """Defers the exceptions of signal handlers until the runs have saved their checkpoints.
 
-Python calls a handler wherever the main thread happens to be. Its exception would surface in the middle of a step, whose
+Python calls a handler wherever the main thread happens to be. Its exception would surface inside a step, whose
 state can't be saved, and would pass for a failure of the model. So each handler is wrapped: it runs as usual, but its
 exception is held, and the engine is asked to stop (python/engine/caught_signals.h)."""
 
