@@ -5,6 +5,7 @@ would initialize CUDA in the new process too."""
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import functools
 import inspect
@@ -14,6 +15,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Mapping
 from typing import Any
 
@@ -67,7 +69,7 @@ def run(
         sys.stdout.flush()
         with subprocess.Popen([sys.executable, "-c", _START, folder, *sys.argv], stdin=subprocess.PIPE) as process:
             try:
-                process.communicate(pickle.dumps(sys.path))
+                _wait(process, pickle.dumps(sys.path))
             except KeyboardInterrupt:
                 process.send_signal(signal.SIGINT)
                 process.wait()
@@ -87,6 +89,16 @@ def run(
         function.returned.update(returned)
         notes.add(_NEW_PROCESS)
     return summary
+
+
+def _wait(process: subprocess.Popen[bytes], message: bytes) -> None:
+    """Sends `message` to the process, and interrupts it if a signal handler raises an exception before it ends."""
+    assert process.stdin is not None
+    with contextlib.suppress(BrokenPipeError), process.stdin:  # the caller reports an early exit
+        process.stdin.write(message)
+    while process.poll() is None and not _engine.signal_is_pending():
+        time.sleep(0.05)
+    process.send_signal(signal.SIGINT)  # which does nothing if it has ended
 
 
 def main(folder: str) -> None:
