@@ -23,10 +23,9 @@ void add_threads_option(CLI::App& app, int& threads) {
 }
 
 void add_device_option(CLI::App& app, std::string& device) {
-  app.add_option(
-         "--device", device,
-         "device to compute on: cpu, or a GPU such as cuda or cuda:1; auto uses all GPUs, or "
-         "the CPU if there is none")
+  app.add_option("--device", device,
+                 "device to compute on: cpu, or a GPU such as cuda or cuda:1; auto uses the GPUs "
+                 "(docs/gpu.md), or the CPU if there is none")
       ->capture_default_str();
 }
 

@@ -33,8 +33,8 @@ void add_threads_option(CLI::App& app, int& threads);
 void add_sweep_options(CLI::App& app, std::vector<std::string>& overrides,
                        std::vector<std::string>& only);
 
-/// Returns the device for process `number` of several that train concurrently. With "auto", each
-/// process starts on a different GPU.
+/// Returns the device for MPI rank `number` of a machine. With "auto", each rank starts on a
+/// different GPU.
 std::string device_of_process(const std::string& device, std::size_t number);
 
 Command run_command(CLI::App& program);

@@ -46,6 +46,11 @@ std::optional<int> cgroup_cores(const std::filesystem::path& root) {
   return cores;
 }
 
+int tasks_on_machine() {
+  return std::max({count_in("OMPI_COMM_WORLD_LOCAL_SIZE", 1), count_in("MPI_LOCALNRANKS", 1),
+                   count_in("SLURM_STEP_TASKS_PER_NODE", 1)});
+}
+
 int usable_cores() {
   const auto online = static_cast<int>(sysconf(_SC_NPROCESSORS_ONLN));
   cpu_set_t mask;  // too small beyond 1024 cores
@@ -53,9 +58,7 @@ int usable_cores() {
   // Tasks on one machine may all have the same mask, and share a job's or a container's limit.
   const int shared =
       std::min({online, count_in("SLURM_CPUS_ON_NODE", online), cgroup_cores().value_or(online)});
-  const int tasks =
-      std::max({count_in("OMPI_COMM_WORLD_LOCAL_SIZE", 1), count_in("MPI_LOCALNRANKS", 1),
-                count_in("SLURM_STEP_TASKS_PER_NODE", 1)});
+  const int tasks = tasks_on_machine();
   return std::max(1, std::min({allowed, shared / tasks, count_in("SLURM_CPUS_PER_TASK", online)}));
 }
 

@@ -15,6 +15,9 @@ namespace consim::base {
 ///   on this machine
 int usable_cores();
 
+/// Returns the number of tasks that srun or mpirun has started on this machine, or else 1.
+int tasks_on_machine();
+
 /// Returns the smallest CPU quota of this process's cgroup (v1 or v2) and its ancestors, rounded up
 /// to whole cores, or nullopt if there is no quota. `root` contains proc/ and sys/.
 std::optional<int> cgroup_cores(const std::filesystem::path& root = "/");

@@ -9,9 +9,10 @@ consim_add_module(models
           kernels/product.h kernels/selection.h
           partitions/dealing.h ${partitions_headers}
           files/data_file_keys.h files/data_files.h files/packed_file.h files/npy_file.h
+  INTERNAL installed_gpus.h
   SOURCES batch_assembly.cpp clients.cpp dataset.cpp download.cpp loss.cpp model_learner.cpp module_file.cpp network.cpp
           network_learner.cpp draws.cpp operator_work.cpp partition.cpp quadratic.cpp sample_plan.cpp samples.cpp subwords.cpp ${datasets_sources} "${digits}"
-          partitions/dealing.cpp ${partitions_sources}
+          installed_gpus.cpp partitions/dealing.cpp ${partitions_sources}
           files/data_files.cpp files/packed_file.cpp files/npy_file.cpp
   PUBLIC consim::learning consim::base consim::description
   PRIVATE LibArchive::LibArchive ZLIB::ZLIB Boost::headers ${CMAKE_DL_LIBS})

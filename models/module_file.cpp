@@ -13,6 +13,7 @@
 #include "base/errors.h"
 #include "base/joined.h"
 #include "base/shared_library.h"
+#include "models/installed_gpus.h"
 
 namespace consim::models {
 
@@ -112,6 +113,11 @@ void save_script(const NetworkConfig& network, const DataShape& data,
 }
 
 std::string torch_version() { return module().torch_version(); }
+
+std::vector<std::string> usable_gpus() {
+  if (!may_have_gpu() || module().usable_gpus == nullptr) return {};
+  return module().usable_gpus();
+}
 
 void keep_torch_module() { keep_module(kModule); }
 

@@ -73,6 +73,10 @@ void save_script(const NetworkConfig& network, const DataShape& data,
 /// Returns the version in LibTorch's headers ("1.13.0" for Debian's 1.13.1).
 std::string torch_version();
 
+/// Returns the names of the GPUs that LibTorch can use, such as "cuda:0". It loads LibTorch only if
+/// the machine may have a GPU.
+std::vector<std::string> usable_gpus();
+
 /// Pins the LibTorch module's current file (see keep_module). Does nothing if there is none, or if
 /// $CONSIM_TORCH_MODULE is set.
 void keep_torch_module();
@@ -85,6 +89,7 @@ struct TorchModule {
                                                         Dataset data);
   void (*write_script)(const NetworkConfig& network, const DataShape& data,
                        const std::vector<base::NamedArray>& tensors, const std::string& file);
+  std::vector<std::string> (*usable_gpus)() = nullptr;
 };
 
 }  // namespace consim::models

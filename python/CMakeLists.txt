@@ -6,7 +6,7 @@ find_package(nanobind REQUIRED CONFIG HINTS "${PROJECT_SOURCE_DIR}/build/nanobin
 # From Python 3.12 on, one binary serves all later versions. That needs Development.SABIModule, from CMake 3.26.
 nanobind_add_module(consim_python STABLE_ABI NB_STATIC
   engine/caught_signals.cpp engine/counted_work.cpp engine/cpu_kernels.cpp engine/data.cpp engine/evaluation.cpp
-  engine/exports.cpp engine/given.cpp engine/model_info.cpp engine/module.cpp engine/program.cpp
+  engine/exports.cpp engine/given.cpp engine/gpus.cpp engine/model_info.cpp engine/module.cpp engine/program.cpp
   engine/python_backend.cpp engine/python_learner.cpp engine/python_optimizer.cpp engine/python_rule.cpp
   engine/results.cpp engine/rule_bindings.cpp engine/runs.cpp engine/script.cpp engine/stop_request.cpp engine/study.cpp
   engine/sweep.cpp engine/timing.cpp engine/topology.cpp engine/values.cpp engine/watcher.cpp)

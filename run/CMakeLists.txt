@@ -50,13 +50,14 @@ consim_add_module(experiments
   INTERNAL
     timing/calibration.h timing/measured_steps.h timing/nccl_tests.h timing/step_profile.h timing/topology_ranking.h
     timing/remedies.h timing/suggested_keys.h timing/what_if.h
-    batch/schedule.h batch/shared_folder.h
+    batch/gpu_assignment.h batch/schedule.h batch/shared_folder.h
     compare/compared_runs.h compare/continued_runs.h compare/time_to_target.h
     compare/exports.h compare/grouping.h compare/key_columns.h compare/labels.h compare/run_diff.h study/html_report.h
     study/answer.h study/design.h study/presentation.h study/study.h
   SOURCES
     timing/calibration.cpp timing/measured_steps.cpp timing/nccl_tests.cpp timing/step_profile.cpp
     timing/remedies.cpp timing/suggested_keys.cpp timing/topology_ranking.cpp timing/what_if.cpp
+    batch/gpu_assignment.cpp
     batch/halving.cpp batch/plan.cpp batch/schedule.cpp batch/shared_folder.cpp batch/tuned_batch.cpp batch/tuning.cpp
     compare/compared_runs.cpp compare/continued_runs.cpp compare/time_to_target.cpp
     compare/exports.cpp compare/grouping.cpp compare/key_columns.cpp compare/labels.cpp compare/run_diff.cpp

@@ -43,6 +43,8 @@ class ScriptRun final : public record::RowSink {
   const scenarios::Scenario& scenario() const { return scenario_; }
   /// The file that receives what the script prints; empty for this process's own streams.
   const std::string& log() const { return log_; }
+  /// Returns the host's device for the ranks: "auto" for all GPUs, one GPU, or "cpu".
+  const std::string& host_device() const { return options_.device; }
   bool is_stopped() const { return options_.stop != nullptr && *options_.stop; }
   sim::Replay& replay() { return replay_; }
 

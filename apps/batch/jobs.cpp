@@ -12,6 +12,7 @@
 #include "base/joined.h"
 #include "models/module_file.h"
 #include "models/subwords.h"
+#include "run/batch/gpu_assignment.h"
 
 namespace consim::apps {
 namespace {
@@ -57,7 +58,9 @@ std::string open_choice(const scenarios::SweepPoint& point) {
 }  // namespace
 
 void add_job_options(CLI::App& app, JobOptions& options) {
-  app.add_option("--jobs", options.jobs, "number of concurrent runs (default: number of cores)")
+  app.add_option(
+         "--jobs", options.jobs,
+         "number of concurrent runs (default: one per GPU that they use, or else one per core)")
       ->check(CLI::Range(1, 1024));
   add_device_option(app, options.device);
   app.add_flag("--retry-failed", options.retry_failed, "run failed and diverged points again");
@@ -135,7 +138,10 @@ BatchReport run_jobs(Batch& batch, const JobOptions& options, const SharedFolder
   const int cores = base::usable_cores();
   const int batches = own_rank().count;
   const int share = std::max(1, (static_cast<int>(batch.to_run()) + batches - 1) / batches);
-  how.jobs = std::min(options.jobs > 0 ? options.jobs : cores, share);
+  how.gpus = run::gpus_of_batch(batch.runs, options.device, models::usable_gpus);
+  const int jobs = options.jobs > 0 ? options.jobs : run::default_jobs(how.gpus.size(), cores);
+  how.jobs = std::min(jobs, share);
+  if (how.jobs == 1) how.gpus = run::for_only_job(std::move(how.gpus));
   how.cores = cores;
   if (own_rank().number > 0) how.note = BatchOptions().note;
   how.device = options.device;

@@ -19,7 +19,7 @@
 namespace consim::apps {
 
 struct JobOptions {
-  int jobs = 0;  ///< 0: one per core
+  int jobs = 0;  ///< 0: one per GPU, or else per core
   std::string device = "auto";
   bool retry_failed = false;
 };

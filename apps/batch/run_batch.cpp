@@ -23,6 +23,7 @@
 #include "apps/terminal/time_left.h"
 #include "base/errors.h"
 #include "base/stop_request.h"
+#include "run/batch/gpu_assignment.h"
 
 namespace consim::apps {
 namespace {
@@ -131,7 +132,8 @@ class Processes {
       : runs_(batch.runs),
         times_(batch.times),
         options_(options),
-        schedule_(runs_, &folder, options.schedule) {
+        schedule_(runs_, &folder, options.schedule),
+        gpus_(options.gpus, folder.path()) {
     for (const PlannedRun& run : runs_) parts_.push_back(trained_part(run));
   }
 
@@ -192,11 +194,12 @@ class Processes {
     const PlannedRun& run = runs_[i];
     const bool has_model =
         std::holds_alternative<scenarios::NetworkWorkload>(run.scenario.workload);
+    const bool gets_gpu = !options_.gpus.empty() && run::can_use_gpu(run.scenario);
     auto child = std::make_unique<Child>(Launch{
         .scenario = scenario_file(run),
         .output = run.output,
         .threads = threads,
-        .device = device_of_process(options_.device, started_++),
+        .device = gets_gpu ? gpus_.take(i) : options_.device,
         .until = run.until,
         .overwrite = run.replaces(),
         .keep_phases = run.keep_phases,
@@ -250,6 +253,7 @@ class Processes {
     RunTimes& times = times_[one.run];
     times.wall_seconds = one.child->seconds();
     done_ += work_of(parts_[one.run], one.child->progress()).total();
+    gpus_.release(one.run);
     schedule_.end(one.run, ending_of_child(status, *one.child, signal_ != 0));
     const bool is_shared = run.begins_at && runs_[run.begins_at->run].belongs_to != run.belongs_to;
     if (is_shared) times.saved_seconds = one.child->progress().branched_seconds;
@@ -305,13 +309,13 @@ class Processes {
   Clock::time_point begin_ = Clock::now();
   Signals signals_;
   run::Schedule schedule_;
+  run::GpuAssignment gpus_;
   Board board_;
   RecentSpeed speed_;
   std::vector<run::TrainedPart> parts_;  ///< as planned
   std::list<Running> running_;
   Clock::time_point looked_{};
   bool has_changed_ = true;  ///< since looked_
-  std::size_t started_ = 0;  ///< runs started by this batch
   double done_ = 0;          ///< work of the runs that have ended
   int signal_ = 0;
   std::int64_t stopped_ = 0;  ///< time of the first signal, from monotonic_nanoseconds()

@@ -12,6 +12,8 @@
 #pragma once
 
 #include <functional>
+#include <string>
+#include <vector>
 
 #include "run/batch/plan.h"
 #include "run/batch/schedule.h"
@@ -21,7 +23,8 @@ namespace consim::apps {
 struct BatchOptions {
   int jobs = 1;
   int cores = 1;
-  std::string device = "auto";  ///< device that trains the models
+  std::string device = "auto";         ///< device that trains the models
+  std::vector<std::string> gpus = {};  ///< if given, each run that can use a GPU gets one instead
   run::ScheduleOptions schedule = {};
   /// Receives the name of a run, and each note that its result has stored.
   std::function<void(const std::string&, const std::string&)> note = [](auto&, auto&) {};

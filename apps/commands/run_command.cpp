@@ -131,7 +131,9 @@ run::RunSummary launch(const scenarios::Scenario& scenario, const run::RunOption
   if (options.threads != base::usable_cores() || options.device != "auto")
     run_options.notes->add("--threads and --device have no effect, since the script chooses them");
   note_folder(options, run_options.output);
-  return execute_script(scenario, run_options);
+  run::RunOptions on_all_gpus = run_options;
+  on_all_gpus.device = "auto";
+  return execute_script(scenario, on_all_gpus);
 }
 
 run::RunSummary execute_one(const scenarios::Scenario& scenario, const run::RunOptions& run_options,

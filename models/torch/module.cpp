@@ -25,5 +25,6 @@ const consim::models::TorchModule consim_torch_module = {
     .torch_version = consim::models::libtorch_version,
     .make_network_learner = consim::models::make,
     .write_script = consim::models::write_script,
+    .usable_gpus = consim::models::gpu_names,
 };
 }

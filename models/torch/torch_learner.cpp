@@ -8,6 +8,7 @@
 
 #include "base/joined.h"
 #include "base/numerics_version.h"
+#include "models/installed_gpus.h"
 #include "models/torch/compute_device.h"
 #include "models/torch/fast_convolution.h"
 #include "models/torch/lower_precision.h"
@@ -93,6 +94,22 @@ std::unique_ptr<sim::LearnerWorker> TorchLearner::make_worker() const {
   if (device == "cpu") return make_torch_worker(*this, device);
   use_own_stream(at::Device(device));
   return make_gpu_worker(device, [&] { return make_torch_worker(*this, device); });
+}
+
+std::vector<std::string> gpu_names() {
+  const std::vector<at::Device> devices = compute_devices("auto");
+  return devices.front().is_cpu() ? std::vector<std::string>() : names_of(devices);
+}
+
+std::vector<std::string> TorchLearner::notes() const {
+  if (!config().device.starts_with("auto") || devices_.front() != "cpu" || !has_nvidia_gpu())
+    return {};
+  try {
+    compute_devices("cuda");
+  } catch (const base::InputError& error) {
+    return {note_on_unused_gpu(error.problems().front().what + "; see docs/gpu.md")};
+  }
+  return {};
 }
 
 sim::Library TorchLearner::library() const {

@@ -31,6 +31,8 @@ class TorchLearner final : public ModelLearner {
   sim::Library library() const override;
   /// Returns the device name, or a list such as "cuda:0, cuda:1".
   std::string device() const override;
+  /// Returns the reason why "auto" has chosen the CPU on a machine with a GPU.
+  std::vector<std::string> notes() const override;
   /// Creates a worker, limits the calling thread to one intra-op thread, and calls
   /// keep_freed_memory. With several GPUs, the workers of all learners are spread over them. The
   /// learner must outlive the worker.
@@ -46,6 +48,9 @@ class TorchLearner final : public ModelLearner {
   BatchAssembler test_assembler_;
   Loss loss_;
 };
+
+/// Returns the names of the GPUs that LibTorch can use.
+std::vector<std::string> gpu_names();
 
 /// Creates a worker without changing thread or allocator settings. A positive `batch_size`
 /// truncates each mini-batch to that many samples.

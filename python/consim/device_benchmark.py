@@ -17,7 +17,7 @@ from torch.nn import functional as F
 
 from consim import _engine, networks, runs
 from consim._backend import choice
-from consim._torch import torch_state
+from consim._torch import devices, torch_state
 from consim.callbacks import Callback
 from consim.results import Result
 
@@ -44,11 +44,14 @@ _CHECKS: dict[str, dict[str, Any]] = {
 
 def run(name: str, nodes: int, steps: int) -> bool:
     """Prints the report. Returns whether all checks pass."""
-    device = torch_state.device_named(name)
+    device = devices.named(name)
     kind = f" ({torch.cuda.get_device_name(device)})" if device.startswith("cuda") else ""
     print(f"consim {_engine.__version__}, PyTorch {torch.__version__}, {device}{kind}\n")
+    if note := devices.note_on_cpu(name):
+        print(f"note: {note}")
     torch.manual_seed(0)
-    with warnings.catch_warnings():  # a fallback to the host or to single nodes belongs in the report
+    # A fallback to the host or to single nodes belongs in the report.
+    with warnings.catch_warnings(), devices.selected(device):
         warnings.showwarning = lambda message, *_, **__: print(f"note: {message}")
         has_passed = _check(device)
         if has_passed:

@@ -19,6 +19,7 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine
+from consim._torch import devices
 from consim._torch.loading import import_torch
 
 if TYPE_CHECKING:
@@ -60,6 +61,14 @@ def fork_with_pytorch() -> int:
     return -1
 
 
+def usable_gpus() -> list[str]:
+    try:
+        _preload_pytorch()
+    except Exception:  # each run reports it
+        return []
+    return devices.all_gpus()
+
+
 def torch_version() -> str:
     return str(import_torch().__version__)
 
@@ -69,14 +78,17 @@ def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **se
     from consim import built_in
     from consim._torch import torch_state
 
-    chosen = torch_state.device_named(device)
+    chosen = devices.named(device)
     _until_exit.enter_context(torch_state.state.kept())
+    _until_exit.enter_context(devices.selected(chosen))
     if chosen != "cpu":
         torch_state.state.make_deterministic(chosen)
     in_processes = False if torch_state.obstacle_to_processes(chosen) else None
     options = built_in.Options(in_processes, backend=os.environ.get("CONSIM_BACKEND") or "auto")
     torch_state.check_backend("CONSIM_BACKEND", options.backend)
     task = built_in.task(data, model, **settings, device=chosen, options=options)
+    if note := devices.note_on_cpu(device):
+        task.findings.note(note)
     _until_exit.callback(_print_other_notes, task.findings, os.getpid())
     return task
 
@@ -220,6 +232,7 @@ def _vl_convert() -> Any:
 
 _PARTS = (
     fork_with_pytorch,
+    usable_gpus,
     torch_version,
     make_task,
     benchmark,

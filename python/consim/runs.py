@@ -19,7 +19,7 @@ from consim._data import region_tables
 from consim._output import _notes
 from consim._output import progress as progress_bar
 from consim._resume import identity, rule_state
-from consim._torch import loading, torch_state
+from consim._torch import devices, loading, torch_state
 from consim.callbacks import Callback, Dispatcher, check_callbacks
 from consim.context import Context, Params, keyword
 from consim.launcher import LaunchError, NeedsNewInterpreter
@@ -143,6 +143,7 @@ def run(
             can't be copied, the workers are processes. -1 means all cores, -2 all but one, and so on.
         processes: The number of worker processes, for models that spend their time in Python; counted like `threads`.
         device: The device that computes gradients: `"cpu"`, `"cuda"`, `"cuda:1"`, or `"auto"` for a GPU if available.
+            It is the current CUDA device during the run; `"cuda"` and `"auto"` keep the caller's.
         backend: Where the nodes' state is kept, updated and mixed: `"device"`, `"host"`, or `"auto"` for the device
             unless it is the CPU. With `"host"`, nodes never share a call of the model.
         kernels: Use consim's faster CPU kernels, and compute several nodes in one call of a small model. Both change
@@ -247,7 +248,8 @@ class Work:
 
         if not seeded_model.is_factory(self.model):
             return self
-        model = seeded_model.make(self.model, seed, self.params or Params({}))
+        with devices.selected_on_demand(str(self.device)):
+            model = seeded_model.make(self.model, seed, self.params or Params({}))
         return dataclasses.replace(self, model=model, origin=(self.model, seed))
 
     def for_params(self, values: Mapping[str, Any], clients: int = 0) -> Work:
@@ -318,9 +320,12 @@ class Runners:
         self.evaluated: list[Any] | None = None  # as in `Runner`
 
     def prepare_pytorch(self) -> str:
-        """Returns the name of the device."""
+        """Selects the device, and returns its name."""
         self._stack.enter_context(torch_state.state.kept())
-        device = torch_state.device_named(str(self._work.device))
+        device = devices.named(str(self._work.device))
+        self._stack.enter_context(devices.selected(device))
+        if note := devices.note_on_cpu(str(self._work.device)):
+            _notes.warn(note)
         if device != "cpu":
             torch_state.state.make_deterministic(device)
         return device
@@ -359,6 +364,7 @@ def prepared(
     options.threads, options.device = work.workers, str(work.device)
     with contextlib.ExitStack() as kept:
         kept.enter_context(identity.as_stored(identity.continued_by(options)))
+        kept.enter_context(devices.selected_on_demand(options.device))  # for the constructor of a rule
         runners = Runners(work, kept)
         if work.program is not None:
             kept.callback(launched_function.reset, launched_function.set(Function(functools.partial(work.program))))
@@ -413,14 +419,17 @@ def execute(
     marker: str | None = None,
     on_idle: Callable[[list[str]], None] | None = None,
     progress: Callable[[int, int], None] | None = None,
+    script_device: str = "auto",
     **how: Any,
 ) -> dict[str, Any]:
     """Executes a run with the arguments of `prepared`, and returns `Result.summary`.
 
     `on_idle` receives the notes on `threads` and the like instead of the sink `notes`, for a caller whose other runs
-    may need these arguments."""
+    may need these arguments. The ranks of a script compute on `script_device`, whatever `work.device` is."""
     with prepared(work, what, is_temporary, marker, **how) as call:
         resolved, hooks = call.resolve(), call.callbacks
+        if resolved.is_script:
+            call.options.device = script_device
         notes.add_all(_unused_arguments(work, resolved))
         (on_idle or notes.add_all)(_unused_workers(work, resolved))
         for remark in _unused_without_output(what, call.options, resolved) if is_temporary else ():
@@ -502,12 +511,12 @@ def task_of(work: Work) -> Any:
         return None
     from consim._task import given_task  # imports PyTorch, which other runs don't need
 
-    return given_task.make(work, torch_state.device_named(str(work.device)))
+    return given_task.make(work, devices.named(str(work.device)))
 
 
 def _in_processes(work: Work) -> bool | None:
     """Returns whether workers must be processes, or None to use them only if threads would be serialized."""
-    obstacle = torch_state.obstacle_to_processes(torch_state.device_named(str(work.device)))
+    obstacle = torch_state.obstacle_to_processes(devices.named(str(work.device)))
     if work.processes and obstacle:
         raise _engine.InputError(f"processes: {obstacle}; use threads instead")
     if work.processes:

@@ -13,7 +13,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from consim import _engine, runs
+from consim import _engine, runs, sweep_devices
 from consim._output import _notes
 from consim._output.progress import Bar
 from consim.callbacks import STOPPED_BY
@@ -94,6 +94,8 @@ class Execution:
     def run(self) -> Iterator[str]:
         """Yields the notes of the runs as they end, and then those of the results that were reused."""
         yield from self.planned.notes()
+        if self.executor is None:
+            yield from sweep_devices.notes_without_executor(str(self.work.device), self.all)
         if not self.work.callbacks and (stopped := sum(map(_was_stopped_by_callback, self.reused))):
             yield f"{stopped} of the reused results were stopped by a callback; for full runs, use another output_dir"
         if self.work.callbacks and self.reused:
@@ -141,6 +143,7 @@ class Execution:
         if self.executor is None:
             with Bar(self.progress, desc=self.all[i]["name"], leave=False) as bar:
                 return self._end(i, lambda: _make(run, begin_from, work, progress=bar.show))
+        work = dataclasses.replace(work, device=sweep_devices.for_executor(str(work.device)))
         self.running[i] = self.executor.submit(_make, run, begin_from, _Portable(**vars(work)), str(self.marker))
         return []
 
@@ -214,8 +217,13 @@ def _make(
     how = {"resume": not run["starts_over"], "overwrite": run["starts_over"], "keep_phases": run["keep_phases"]}
     how.update(begin_from=begin_from, until=run["until"], marker=marker, progress=progress)
     idle: list[str] = []
-    with _notes.opened(warns=False) as sink:
+    with _notes.opened(warns=False) as sink, contextlib.ExitStack() as stack:
         try:
+            if marker and run.get("is_script"):
+                how["script_device"] = stack.enter_context(sweep_devices.assigned("auto", run, marker))
+            elif marker:
+                device = stack.enter_context(sweep_devices.assigned(str(work.device), run, marker))
+                work = dataclasses.replace(work, device=device)
             summary = runs.execute(work.for_scenario(what), what, notes=sink, on_idle=idle.extend, **how)
         except Exception as error:
             vars(error)[_NOTES] = sink.reported

@@ -20,7 +20,7 @@ from consim import _engine, runs
 from consim._fingerprint import evidence
 from consim._output import metric_names
 from consim._resume import identity, rule_state
-from consim._torch import torch_state
+from consim._torch import devices, torch_state
 from consim.comparisons import table
 from consim.results import Result
 from consim.sweep_execution import Execution
@@ -154,7 +154,8 @@ def sweep(
         processes: The number of worker processes per run.
         backend: Where the nodes' state is kept, as for `consim.run`.
         kernels: Use consim's faster CPU kernels, as for `consim.run`.
-        device: The device that computes gradients.
+        device: The device that computes gradients. With `"auto"`, each run on an executor gets the least loaded GPU of
+            its machine.
         version: A label for the custom code and data, which replaces their fingerprints when results are reused.
         progress: Show progress bars in a terminal or notebook if the sweep takes more than a few seconds.
 
@@ -304,7 +305,7 @@ def _planning(work: runs.Work, source: Mapping[str, Any]) -> Iterator[list[str]]
     notes: list[str] = []
     try:
         with contextlib.nullcontext() if work.model is None else torch_state.state.kept():
-            with warnings.catch_warnings(record=True) as caught:
+            with warnings.catch_warnings(record=True) as caught, devices.selected_on_demand(str(work.device)):
                 yield notes
         notes += [str(warning.message) for warning in caught]
     except _engine.InputError as error:

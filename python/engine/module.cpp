@@ -13,6 +13,7 @@
 #include "python/engine/counted_work.h"
 #include "python/engine/cpu_kernels.h"
 #include "python/engine/data.h"
+#include "python/engine/gpus.h"
 #include "python/engine/model_info.h"
 #include "python/engine/program.h"
 #include "python/engine/python_rule.h"
@@ -51,6 +52,7 @@ NB_MODULE(_engine, module) {
   bind_rules(module);
   bind_topology(module);
   bind_sweep(module);
+  bind_gpus(module);
   bind_study(module);
   bind_results(module);
   bind_data(module);

@@ -69,6 +69,7 @@ const models::TorchModule kTorch = {
           }
         },
     .write_script = write_script,
+    .usable_gpus = [] { return from_python<std::vector<std::string>>("usable_gpus"); },
 };
 
 const models::DownloadModule kDownloads = {

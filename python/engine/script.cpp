@@ -66,6 +66,7 @@ nb::dict settings(const ScriptRun& run) {
   all["seed"] = scenario.seed;
   all["counts_operators"] = !scenario.cluster.step_time;
   all["record_every"] = scenario.run.record_every_steps;
+  all["device"] = run.host_device();
   all["log"] = run.log();
   return all;
 }

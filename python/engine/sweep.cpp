@@ -17,6 +17,7 @@
 #include "python/engine/caught_signals.h"
 #include "python/engine/given.h"
 #include "python/engine/values.h"
+#include "run/batch/gpu_assignment.h"
 #include "run/batch/schedule.h"
 #include "run/batch/tuned_batch.h"
 #include "run/study/study.h"
@@ -209,6 +210,8 @@ class Sweep {
     entry["output"] = one.output.string();
     entry["starts_over"] = one.action == run::Action::kAgain;
     entry["until"] = one.until;
+    entry["can_use_gpu"] = run::can_use_gpu(one.scenario);
+    entry["is_script"] = one.scenario.script.has_value();
     entry["keep_phases"] = one.keep_phases;
     return entry;
   }

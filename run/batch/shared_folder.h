@@ -78,6 +78,8 @@ class SharedFolder {
   /// Writes batch.json with the format version, if it is missing. Call it just before the batch
   /// runs.
   void mark() const;
+  const std::filesystem::path& path() const { return path_; }
+
   /// Claims the run that produces `result`, a path inside the folder. Returns nothing if another
   /// process holds the claim.
   std::optional<Claim> claim(const std::filesystem::path& result) const;

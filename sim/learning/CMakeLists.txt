@@ -15,7 +15,7 @@ consim_add_module(learning
     node_variables.h sent_buffers.h swarm.h
     ${optimizers_headers}
   INTERNAL
-    tasks/row_owner.h tasks/store_views.h
+    tasks/row_owner.h tasks/store_views.h tasks/thread_setup.h
   SOURCES
     learner/members.cpp learner/remote_worker.cpp learner/rounds.cpp
     operations/aggregation.cpp operations/attacks.cpp operations/compression.cpp

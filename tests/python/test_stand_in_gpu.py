@@ -15,15 +15,15 @@ FOLDER = pathlib.Path(__file__).with_name("stand_in_gpu")
 
 @unittest.skipUnless((torch.version.cuda or "").startswith("13."), "needs a current PyTorch")
 class StandInGpu(unittest.TestCase):
-    def check(self, *cases):
+    def check(self, *cases, file="cases.py", gpus=1):
         with tempfile.TemporaryDirectory() as folder:
             library = os.path.join(folder, "libcuda.so.1")
             subprocess.run(["cc", "-shared", "-fPIC", FOLDER / "runtime.c", "-o", library], check=True)
             os.symlink(library, os.path.join(folder, "libnvidia-ml.so.1"))
-            environment = {**os.environ, "PRETEND_GPUS": "1", "LD_PRELOAD": library, "LD_LIBRARY_PATH": folder}
+            environment = {**os.environ, "PRETEND_GPUS": str(gpus), "LD_PRELOAD": library, "LD_LIBRARY_PATH": folder}
             environment["PYTHONPATH"] = os.pathsep.join([str(FOLDER), str(FOLDER.parent), *sys.path])
             environment.pop("CUDA_VISIBLE_DEVICES", None)
-            words = [sys.executable, "-B", FOLDER / "cases.py", *cases]
+            words = [sys.executable, "-B", FOLDER / file, *cases]
             done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True, timeout=900)
         outcomes = re.findall(r"(?m)^\w+ (?:passed|failed)$", done.stdout)
         self.assertEqual(outcomes, [f"{name} passed" for name in cases], done.stderr)
@@ -49,6 +49,34 @@ class StandInGpu(unittest.TestCase):
             "time_does_not_depend_on_the_device",
             "optimizers_that_need_the_gpu",
             "sweeps_run_in_forked_pools",
+        )
+
+    def test_runs_batches_and_launches_get_their_gpus(self):
+        self.check(
+            "the_gpu_is_current_in_all_user_code",
+            "auto_works_after_another_library",
+            "auto_says_why_it_uses_the_cpu",
+            "a_batch_runs_one_job_per_visible_gpu",
+            "ranks_spread_over_the_gpus",
+            file="several_gpus.py",
+            gpus=3,
+        )
+
+    def test_other_ways_to_get_a_gpu(self):
+        self.check(
+            "plain_cuda_is_the_callers_gpu",
+            "planning_and_evaluation_use_only_the_named_gpu",
+            "workers_take_a_free_gpu",
+            "threads_take_a_free_gpu",
+            "a_sweep_without_an_executor_mentions_idle_gpus",
+            "a_forked_worker_says_why_it_uses_the_cpu",
+            "a_batch_on_one_gpu_runs_one_job",
+            "a_batch_gives_each_script_one_gpu",
+            "spawned_ranks_spread_over_the_gpus",
+            "ranks_that_would_fill_a_gpu_use_the_cpu",
+            "launch_works_after_another_library",
+            file="several_gpus.py",
+            gpus=3,
         )
 
 

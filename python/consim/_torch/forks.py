@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 import os
 import signal
 import threading
@@ -11,11 +10,12 @@ import warnings
 from collections.abc import Callable
 
 _TIMEOUT = 60  # seconds; a fork hangs if it copies a lock that another thread holds
-_FAILED = 255
+MAX_ANSWER = 254
+_FAILED = MAX_ANSWER + 1
 
 
-def _in_fork(question: Callable[[], int]) -> int | None:
-    """Returns an answer below 255, or None if the question has raised an exception."""
+def ask(question: Callable[[], int]) -> int | None:
+    """Returns an answer from 0 to MAX_ANSWER, or None if the question has raised an exception."""
     children: list[int] = []
 
     def fork() -> None:
@@ -49,19 +49,4 @@ def can_train() -> bool:
         torch.zeros(1, requires_grad=True).sum().backward()
         return True
 
-    return not torch.cuda.is_initialized() and bool(_in_fork(try_both))
-
-
-def usable_gpus() -> int:
-    """Returns the number of GPUs whose driver works."""
-    import torch
-
-    count = torch.cuda.device_count()  # which asks NVML, and not CUDA
-    return count if count and (torch.cuda.is_initialized() or _is_available()) else 0
-
-
-@functools.cache
-def _is_available() -> bool:
-    import torch
-
-    return bool(_in_fork(torch.cuda.is_available))
+    return not torch.cuda.is_initialized() and bool(ask(try_both))

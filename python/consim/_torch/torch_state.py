@@ -7,13 +7,11 @@ import ctypes
 import multiprocessing
 import os
 import random
-import re
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 from consim import _engine
-from consim._torch import forks
 
 Result = TypeVar("Result")
 
@@ -232,26 +230,6 @@ def _exact(on_gpu: bool) -> Iterator[None]:
             torch.cuda.init()
             restoring.callback(torch.cuda.set_rng_state_all, torch.cuda.get_rng_state_all())
         yield
-
-
-def device_named(name: str) -> str:
-    """Resolves a device name. "auto" is a GPU if there is one, and "auto:k" is GPU k modulo their number.
-
-    It doesn't initialize CUDA, so that a process that only plans runs can still fork workers for them."""
-    import torch
-
-    if name in ("", "cpu"):
-        return "cpu"
-    if re.fullmatch(r"auto(:\d+)?", name):
-        return f"cuda:{int(name[5:] or 0) % gpus}" if (gpus := forks.usable_gpus()) > 0 else "cpu"
-    if (gpu := re.fullmatch(r"cuda(?::(\d+))?", name)) and int(gpu[1] or 0) < forks.usable_gpus():
-        return name
-    try:
-        torch.empty(0, device=name)
-    except Exception as error:
-        reason = str(error).splitlines()[0]
-        raise _engine.InputError(f"device: found {name}, where PyTorch can't compute: {reason}") from None
-    return name
 
 
 def check_backend(key: str, name: Any) -> None:

@@ -5,7 +5,7 @@ as they exist, while the engine replays the same calls in simulated order (sim/k
 engine only if its next action depends on time.
 
     _coordinator/       the launching process: coordinator, exchange (tensors), table (result rows), copies,
-                        processes, interpreter
+                        processes, interpreter, gpus (those of the host)
     _rank/              a rank: program, rank, backend, proxy, clock, seeds; and what it records: steps, losses,
                         measurer (when), measured (what), compute, memory, declarations
     _hardware/          what a rank finds: machine, devices, streams; on a CPU also without_gpu, autocast,
@@ -20,7 +20,7 @@ import sys
 from typing import TYPE_CHECKING
 
 from consim import _engine
-from consim._torch import forks
+from consim._torch import devices, forks
 from consim._torch.loading import import_torch
 from consim.launcher import context
 from consim.launcher._rank.declarations import declare as declare
@@ -47,6 +47,11 @@ class NeedsNewInterpreter(Exception):
     """This process has used CUDA, so its forks can't be ranks. Nothing has been written yet."""
 
 
+def _keeps_gpus_from_forks() -> bool:
+    """Returns whether only this process can use the GPUs, as after another library has initialized CUDA."""
+    return devices.usable_gpus() > 0 and not forks.ask(devices.count_here)
+
+
 def execute(run: _engine.ScriptRun) -> None:
     """Runs the ranks of a scenario with a script, and closes its result. The engine calls this function."""
     is_fresh = context.is_delegated or "torch" not in sys.modules
@@ -68,7 +73,7 @@ def execute(run: _engine.ScriptRun) -> None:
         )
     if function and settings["arguments"]:
         raise _engine.InputError("script: a function has no command line; pass args= instead")
-    if not (is_fresh or forks.can_train()):
+    if not (is_fresh or forks.can_train()) or (not context.is_delegated and _keeps_gpus_from_forks()):
         raise NeedsNewInterpreter
     from consim.launcher._coordinator.coordinator import Coordinator
 

@@ -288,6 +288,11 @@ def translate_device_indices(actual: Callable[[int], int]) -> None:
         wrap_everywhere(module, "_get_device_index", lambda original, *args, **kw: actual(original(*args, **kw)))
 
 
+def select_when_initialized(index: Callable[[], int]) -> None:
+    """Makes a GPU current as soon as this process or one of its forks initializes CUDA."""
+    torch.cuda._lazy_call(lambda: torch._C._cuda_setDevice(index()))
+
+
 def use_tracker(tracker: type, is_wanted: Callable[[], bool]) -> None:
     """Makes DTensors on the CPU draw their random numbers through an instance of this class, once that is wanted."""
     vars(tensor_random)["OffsetBasedRNGTracker"] = tracker

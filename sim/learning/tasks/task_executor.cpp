@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/errors.h"
 #include "sim/learning/operations/column_kernels.h"
+#include "sim/learning/tasks/thread_setup.h"
 
 namespace consim::sim {
 
@@ -27,8 +28,15 @@ Executor::Executor(int threads, TaskRunner& runner, std::int64_t columns,
   CONSIM_ASSERT(threads >= 1 && columns >= 1, threads, columns);
   threads_.reserve(static_cast<std::size_t>(threads - 1));
   for (int thread = 1; thread < threads; ++thread) try {
-      threads_.emplace_back(
-          [this, thread](const std::stop_token& stop) { thread_main(stop, thread); });
+      threads_.emplace_back([this, thread, set_up = thread_setup()](const std::stop_token& stop) {
+        try {
+          if (set_up) set_up();
+        } catch (...) {
+          const Lock guard(mutex_);
+          return fail(std::current_exception());
+        }
+        thread_main(stop, thread);
+      });
     } catch (const std::system_error& error) {
       stop();  // otherwise the unwinding would join threads that nothing wakes
       throw base::InputError(

@@ -18,6 +18,7 @@ import torch
 
 from consim import _engine
 from consim.launcher import wire
+from consim.launcher._coordinator import gpus
 from consim.launcher._coordinator.copies import Copies
 from consim.launcher._coordinator.exchange import ANY_SOURCE, AmongCopies, Caller, Exchange
 from consim.launcher._coordinator.processes import Processes, ending
@@ -73,6 +74,7 @@ class Coordinator:
         self._function, self._size = function, 1 if self._has_copies else settings["ranks"]
         self._exchange = AmongCopies() if self._has_copies else Exchange()
         self._table = Table(run, self._size, settings["record_every"], settings["timing_only"])
+        self._host = gpus.choose(settings)
         self._ranks: dict[int, _Rank] = {}
         self._connected: dict[int, _Rank] = {}  # by file descriptor
         self._channels: dict[tuple[Group, int], int] = collections.defaultdict(lambda: len(self._channels))
@@ -110,7 +112,9 @@ class Coordinator:
         with wire.address(self._processes.folder) as path:
             self._listener.bind(path)
         self._listener.listen(self._size + 1)
-        self._program = Program(self._run, self._function, self._processes.folder)
+        if self._host.note:
+            self._table.note(self._host.note)
+        self._program = Program(self._run, self._function, self._processes.folder, self._host.gpus)
         self._processes.start(functools.partial(self._program.main, 0))
         is_finished = False
         while not self._run.is_stopped():

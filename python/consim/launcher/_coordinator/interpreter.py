@@ -58,7 +58,7 @@ def run(
     import torch
 
     function = context.launched_function.get()
-    arguments = dict(what), options.resume, options.overwrite, marker
+    arguments = dict(what), options.resume, options.overwrite, options.device, marker
     settings = torch.get_default_dtype(), torch.are_deterministic_algorithms_enabled()
     settings += (torch.is_deterministic_algorithms_warn_only_enabled(),)  # type: ignore[assignment]
     with tempfile.TemporaryDirectory(prefix="consim-launch-") as folder:
@@ -94,7 +94,7 @@ def main(folder: str) -> None:
     ctypes.CDLL(None).prctl(_SET_PARENT_DEATH_SIGNAL, signal.SIGKILL)
     torch = import_torch()
     with open(os.path.join(folder, "request"), "rb") as file:
-        (what, resume, overwrite, marker), call, (dtype, is_deterministic, warn_only) = pickle.load(file)
+        (what, resume, overwrite, device, marker), call, (dtype, is_deterministic, warn_only) = pickle.load(file)
     torch.set_default_dtype(dtype)
     torch.use_deterministic_algorithms(is_deterministic, warn_only=warn_only)
     function = context.Function(functools.partial(call)) if call else None
@@ -105,6 +105,7 @@ def main(folder: str) -> None:
     try:
         resolved = _engine.ResolvedRun(_engine.RunRequest(what["scenario"], what["file"], what["set"]))
         options = _engine.RunOptions(what["output"], resume=resume, overwrite=overwrite)
+        options.device = device
         outcome = resolved.execute(options, notes, marker=marker)
     except (_engine.InputError, KeyboardInterrupt) as error:
         outcome = error

@@ -1,4 +1,4 @@
-"""Gives each rank the GPU that it asks for: one of those that exist, or else the CPU."""
+"""Gives each rank one real GPU, whichever index it asks for, or else the CPU."""
 
 from __future__ import annotations
 
@@ -27,13 +27,20 @@ class Devices(torch.overrides.TorchFunctionMode):
     """Rewrites the device arguments of PyTorch's functions.
 
     Attributes:
-        gpus: The number of real GPUs.
+        gpus: The indices of the real GPUs that the ranks share.
     """
 
-    def __init__(self, notes: dict[str, None], clock: Clock, uses_gpus: bool) -> None:
+    def __init__(self, notes: dict[str, None], clock: Clock, gpus: list[int]) -> None:
         super().__init__()
-        self.gpus, self.notes, self._clock = torch.cuda.device_count() if uses_gpus else 0, notes, clock
-        self._uses_cuda = False
+        self.gpus, self.notes, self._clock = gpus, notes, clock
+        self._uses_cuda = self._is_placed = False
+        self._own = 0  # the index of this process's GPU
+
+    def place(self, number: int, is_new_process: bool = False) -> None:
+        """Chooses the GPU of the process with this number, unless it may already have tensors on another."""
+        self._is_placed &= not is_new_process
+        if self.gpus and not (self._is_placed or torch.cuda.is_initialized()):
+            self._own = self.gpus[number % len(self.gpus)]
 
     def actual(self, device: Any) -> Any:
         """Returns the device that stands in for a CUDA device, and any other value unchanged."""
@@ -45,8 +52,8 @@ class Devices(torch.overrides.TorchFunctionMode):
         if not self.gpus:
             self.notes[_ON_CPU] = None
             return "cpu"
-        index = torch.device(device).index
-        return device if index is None else f"cuda:{index % self.gpus}"
+        self._is_placed = True
+        return f"cuda:{self._own}"
 
     def replaces_cuda(self) -> bool:
         """Whether the program has asked for CUDA and got the CPU, so that "cpu" may mean the device of its tensors."""
@@ -70,7 +77,7 @@ class Devices(torch.overrides.TorchFunctionMode):
             args = (*args[:index], self.actual(args[index]), *args[index + 1 :])
         if target is None or not self._uses_cuda:
             return function(*args, **kwargs)
-        is_to_host = str(target) == "cpu" and (isinstance(target, str) or self.gpus > 0)
+        is_to_host = str(target) == "cpu" and (isinstance(target, str) or bool(self.gpus))
         if is_move and self._crosses(args[0], is_to_host):
             return self._transfer(function, args, kwargs, is_to_host)
         if not is_to_host or not is_outside_pytorch(sys._getframe(1)):
@@ -90,7 +97,8 @@ class Devices(torch.overrides.TorchFunctionMode):
         make = torch.Generator
         torch.Generator = constructor(make, lambda device="cpu": make(self.actual(device)))  # type: ignore[misc,assignment]
         if self.gpus:
-            torch_internals.translate_device_indices(lambda index: index if index < 0 else index % self.gpus)
+            torch_internals.translate_device_indices(lambda index: index if index < 0 else self._own)
+            torch_internals.select_when_initialized(lambda: self._own)
             for name in ("get_rng_state", "set_rng_state"):
                 wrap(torch.cuda, name, changing(device=self.actual))
         torch_internals.enter_everywhere(self)

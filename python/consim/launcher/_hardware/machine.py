@@ -64,7 +64,10 @@ class Machine:
         has_gpus: Whether the program finds the simulated GPUs.
     """
 
-    def __init__(self, settings: Mapping[str, Any], gpu_of: Callable[[int], Gpu], clock: Clock) -> None:
+    def __init__(
+        self, settings: Mapping[str, Any], gpu_of: Callable[[int], Gpu], clock: Clock, real: list[int]
+    ) -> None:
+        """`real` has the indices of the host's GPUs that the ranks share."""
         self._ranks, self._per_server = settings["ranks"], settings["ranks_per_server"]
         self._gpu_of, self._clock = gpu_of, clock
         self._server = self._current = 0
@@ -72,13 +75,18 @@ class Machine:
         self.memory, self.streams = Memory(), streams.Streams()
         self.has_gpus = os.environ.get("CUDA_VISIBLE_DEVICES") not in ("", "-1")
         self._tracks_memory = settings["counts_operators"]
-        if settings["timing_only"] and torch.cuda.device_count():  # only the host's memory can stay unwritten
+        if not real and torch.cuda.device_count():
             os.environ["CUDA_VISIBLE_DEVICES"] = ""
-        self._devices = Devices(self.notes, clock, not settings["timing_only"])
+        self._devices = Devices(self.notes, clock, real)
 
     def place(self, rank: int) -> None:
-        """Puts this process on the server of a rank."""
+        """Puts this process on the server of a rank, and on its real GPU unless it has already asked for one."""
         self._server = rank // self._per_server
+        self._devices.place(rank)
+
+    def place_child(self, number: int) -> None:
+        """Chooses the real GPU of a new process that may become a rank."""
+        self._devices.place(number, is_new_process=True)
 
     def environment(self, rank: int) -> dict[str, str]:
         """Returns the variables that `torchrun` sets."""

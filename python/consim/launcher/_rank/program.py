@@ -51,13 +51,14 @@ _DECISION = (
 
 
 class Program:
-    def __init__(self, run: _engine.ScriptRun, function: context.Function | None, folder: str) -> None:
+    def __init__(self, run: _engine.ScriptRun, function: context.Function | None, folder: str, gpus: list[int]) -> None:
+        self._real_gpus = gpus
         self._time_of, self._settings, self._function, self._folder = run.time_of, run.settings(), function, folder
         self._size, self._gpu_of = self._settings["ranks"], run.gpu
         self.declared = measured.Declared()
         self._clock = Clock(self._size)
         self._rank: Rank | None = None
-        self._is_spawned = self._uses_autocast = False
+        self._is_spawned = self._uses_autocast = self._has_joined = False
         self._notes: dict[str, None] = {}
         self._unwritten = unwritten.Unwritten(self._on_decision) if self._settings["timing_only"] else None
         call = inspect.unwrap(function.call.func) if function else None
@@ -75,7 +76,7 @@ class Program:
             self._fail(error)
 
     def _prepare_process(self) -> None:
-        self._machine = Machine(self._settings, self._gpu_of, self._clock)
+        self._machine = Machine(self._settings, self._gpu_of, self._clock, self._real_gpus)
         self._machine.place(self._number)
         os.environ.update(self._machine.environment(self._number))
         torch.set_num_threads(int(os.environ.setdefault("OMP_NUM_THREADS", "1").partition(",")[0] or 1))
@@ -202,6 +203,7 @@ class Program:
         if self._uses_autocast:
             meter.use_autocast()
         machine.place(number)
+        self._has_joined = True
         proxy = Proxy(settings["message_size"], self.declared)
         self._steps = Steps(rank, settings["record_every"], self.declared, proxy)
         member = Member(rank, self._steps.on_send, proxy)
@@ -225,7 +227,9 @@ class Program:
     def _run_child(self, run: Callable[[], None]) -> None:
         process = multiprocessing.current_process()
         seed = self._seeds.in_spawned if isinstance(process, _Spawned) else self._seeds.in_forked
-        seed(process._identity[self._depth :])
+        seed(identity := process._identity[self._depth :])
+        if not self._has_joined:  # mp.spawn starts the ranks in order, and they may use their GPU before they join
+            self._machine.place_child(sum(identity) - len(identity))
         try:
             run()
         except BaseException as error:

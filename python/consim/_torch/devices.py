@@ -1,0 +1,136 @@
+"""Resolves device names, and makes a run's GPU the current CUDA device of all its threads.
+
+Resolving a name doesn't initialize CUDA if that can be avoided, so a process that only plans runs can still fork
+workers for them."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+import re
+import sys
+import threading
+import warnings
+from collections.abc import Iterator
+
+from consim import _engine
+from consim._torch import forks, loading
+
+
+def usable_gpus() -> int:
+    """Returns the number of GPUs that this process can use."""
+    import torch
+
+    if torch.cuda.is_initialized():
+        return torch.cuda.device_count()
+    if not (_engine.has_nvidia_gpu() or torch.cuda.device_count()):
+        return 0
+    # A fork finds none if another library, such as JAX, has initialized CUDA. Asking here then spoils nothing.
+    return _count_in_fork(os.getpid(), os.environ.get("CUDA_VISIBLE_DEVICES")) or count_here()
+
+
+def all_gpus() -> list[str]:
+    """Returns the names of the GPUs that this process can use."""
+    loading.require_torch()
+    return [f"cuda:{index}" for index in range(usable_gpus())]
+
+
+def count_here() -> int:
+    """Asks the CUDA driver for the number of GPUs. Later forks of this process can't use them."""
+    import torch
+
+    if torch.cuda._is_in_bad_fork() or not (listed := torch.cuda.device_count()):
+        return 0
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # `note_on_cpu` reports the cause
+        return int(min(listed, torch._C._cuda_getDeviceCount()))
+
+
+@functools.cache
+def _count_in_fork(process: int, visible: str | None) -> int:
+    """The arguments are the keys of the cache."""
+    return forks.ask(count_here) or 0
+
+
+def named(name: str) -> str:
+    """Resolves a device name, and gives a GPU its index.
+
+    "cuda" is the calling thread's current GPU, and so is "auto" if there is one. "auto:k" is GPU k modulo their number.
+    """
+    import torch
+
+    if name in ("", "cpu"):
+        return "cpu"
+    if found := re.fullmatch(r"(auto|cuda)(?::(\d+))?", name):
+        gpus, is_auto = usable_gpus(), found[1] == "auto"
+        index = int(found[2] or current_index())
+        if is_auto:
+            return f"cuda:{index % gpus}" if gpus else "cpu"
+        if index < gpus:
+            return f"cuda:{index}"
+        if gpus:
+            raise _engine.InputError(f"device: found {name}; expected an index below {gpus}, the number of GPUs")
+    try:
+        torch.empty(0, device=name)
+    except Exception as error:
+        reason = str(error).splitlines()[0]
+        raise _engine.InputError(f"device: found {name}, where PyTorch can't compute: {reason}") from None
+    return name
+
+
+def current_index() -> int:
+    """Returns the calling thread's current GPU, without importing PyTorch or initializing CUDA."""
+    torch = sys.modules.get("torch")
+    return int(torch.cuda.current_device()) if torch and torch.cuda.is_initialized() else 0
+
+
+def note_on_cpu(name: str) -> str:
+    """Returns the reason why "auto" means the CPU on a machine with a GPU, or "" in all other cases."""
+    import torch
+
+    if not name.startswith("auto") or not (_engine.has_nvidia_gpu() or torch.cuda.device_count()) or usable_gpus():
+        return ""
+    reason = f"PyTorch finds none with CUDA_VISIBLE_DEVICES={os.environ.get('CUDA_VISIBLE_DEVICES', '(not set)')}"
+    if not torch.backends.cuda.is_built():
+        reason = f"PyTorch {torch.__version__} was built without CUDA"
+    elif torch.cuda.device_count() or "CUDA_VISIBLE_DEVICES" not in os.environ:
+        try:
+            torch.cuda.init()
+        except Exception as error:
+            reason = str(error).splitlines()[0]
+    return _engine.note_on_unused_gpu(reason)
+
+
+@contextlib.contextmanager
+def selected(device: str) -> Iterator[None]:
+    """Makes a resolved GPU current in this thread and in the engine's threads. Does nothing for other devices."""
+    with contextlib.ExitStack() as restoring:
+        if device.startswith("cuda:"):
+            import torch
+
+            restoring.enter_context(torch.cuda.device(index := int(device[5:])))
+            restoring.callback(_engine.exchange_gpu_of_new_threads, _engine.exchange_gpu_of_new_threads(index))
+        yield
+
+
+@contextlib.contextmanager
+def selected_on_demand(name: str) -> Iterator[None]:
+    """Makes the named GPU current in this thread as soon as the block uses CUDA, which it needn't do."""
+    with contextlib.ExitStack() as restoring:
+        device = "cpu"
+        if "torch" in sys.modules:
+            with contextlib.suppress(_engine.InputError):  # a run that needs the device reports this
+                device = named(name)
+        if device.startswith("cuda:"):
+            import torch
+
+            waiting = {threading.get_ident()}
+            restoring.callback(waiting.clear)
+
+            def select() -> None:
+                if threading.get_ident() in waiting:
+                    restoring.enter_context(torch.cuda.device(device))
+
+            torch.cuda._lazy_call(select)
+        yield
