@@ -70,6 +70,7 @@ class StandInGpu(unittest.TestCase):
             "threads_take_a_free_gpu",
             "a_sweep_without_an_executor_mentions_idle_gpus",
             "a_forked_worker_says_why_it_uses_the_cpu",
+            "a_batch_says_why_it_uses_the_cpu",
             "a_batch_on_one_gpu_runs_one_job",
             "a_batch_gives_each_script_one_gpu",
             "spawned_ranks_spread_over_the_gpus",
@@ -78,6 +79,23 @@ class StandInGpu(unittest.TestCase):
             file="several_gpus.py",
             gpus=3,
         )
+
+
+class OnlyTheDriver(unittest.TestCase):
+    def test_the_command_says_why_it_leaves_the_gpu_unused(self):
+        """NVML finds a GPU, but LibTorch lacks CUDA or finds no driver."""
+        with tempfile.TemporaryDirectory() as folder:
+            library = os.path.join(folder, "libnvidia-ml.so.1")
+            subprocess.run(["cc", "-shared", "-fPIC", FOLDER / "runtime.c", "-o", library], check=True)
+            pathlib.Path(folder, "run.toml").write_text(
+                'topology = { family = "ring", nodes = 3 }\nrun.steps = 1\n'
+                'workload = { dataset = "digits", model = "mlp" }\n'
+            )
+            words = [os.environ["CONSIM_PROGRAM"], "run", "run.toml", "-o", "run.h5", "--overwrite"]
+            for visible, has_note in (("9", True), ("", False)):
+                added = {"PRETEND_GPUS": "1", "LD_LIBRARY_PATH": folder, "CUDA_VISIBLE_DEVICES": visible}
+                done = subprocess.run(words, cwd=folder, env=os.environ | added, capture_output=True, text=True)
+                self.assertEqual((done.returncode, "the machine has a GPU" in done.stderr), (0, has_note), done.stderr)
 
 
 if __name__ == "__main__":

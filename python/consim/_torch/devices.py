@@ -17,6 +17,8 @@ from collections.abc import Iterator
 from consim import _engine
 from consim._torch import forks, loading
 
+_counts: dict[tuple[int, str | None], int] = {}  # the GPUs that a fork has found, by process and CUDA_VISIBLE_DEVICES
+
 
 def usable_gpus() -> int:
     """Returns the number of GPUs that this process can use."""
@@ -27,7 +29,10 @@ def usable_gpus() -> int:
     if not (_engine.has_nvidia_gpu() or torch.cuda.device_count()):
         return 0
     # A fork finds none if another library, such as JAX, has initialized CUDA. Asking here then spoils nothing.
-    return _count_in_fork(os.getpid(), os.environ.get("CUDA_VISIBLE_DEVICES")) or count_here()
+    count = _count_in_fork() or _count_here()
+    if not count and torch.cuda.device_count():
+        _initialization_error()  # for later forks, which PyTorch would now reject just for being forks
+    return count
 
 
 def all_gpus() -> list[str]:
@@ -36,7 +41,13 @@ def all_gpus() -> list[str]:
     return [f"cuda:{index}" for index in range(usable_gpus())]
 
 
-def count_here() -> int:
+def are_closed_to_forks() -> bool:
+    """Returns whether this process can use GPUs that its forks can't, as after another library has initialized CUDA."""
+    _counts.clear()
+    return usable_gpus() > 0 and not _count_in_fork()
+
+
+def _count_here() -> int:
     """Asks the CUDA driver for the number of GPUs. Later forks of this process can't use them."""
     import torch
 
@@ -47,10 +58,11 @@ def count_here() -> int:
         return int(min(listed, torch._C._cuda_getDeviceCount()))
 
 
-@functools.cache
-def _count_in_fork(process: int, visible: str | None) -> int:
-    """The arguments are the keys of the cache."""
-    return forks.ask(count_here) or 0
+def _count_in_fork() -> int:
+    key = os.getpid(), os.environ.get("CUDA_VISIBLE_DEVICES")
+    if (count := _counts.get(key)) is None:
+        count = _counts[key] = forks.ask(_count_here) or 0
+    return count
 
 
 def named(name: str) -> str:
@@ -95,11 +107,19 @@ def note_on_cpu(name: str) -> str:
     if not torch.backends.cuda.is_built():
         reason = f"PyTorch {torch.__version__} was built without CUDA"
     elif torch.cuda.device_count() or "CUDA_VISIBLE_DEVICES" not in os.environ:
-        try:
-            torch.cuda.init()
-        except Exception as error:
-            reason = str(error).splitlines()[0]
+        reason = _initialization_error() or reason
     return _engine.note_on_unused_gpu(reason)
+
+
+@functools.cache
+def _initialization_error() -> str:
+    import torch
+
+    try:
+        torch.cuda.init()
+    except Exception as error:
+        return str(error).splitlines()[0]
+    return ""
 
 
 @contextlib.contextmanager

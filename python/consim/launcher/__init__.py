@@ -47,11 +47,6 @@ class NeedsNewInterpreter(Exception):
     """This process has used CUDA, so its forks can't be ranks. Nothing has been written yet."""
 
 
-def _keeps_gpus_from_forks() -> bool:
-    """Returns whether only this process can use the GPUs, as after another library has initialized CUDA."""
-    return devices.usable_gpus() > 0 and not forks.ask(devices.count_here)
-
-
 def execute(run: _engine.ScriptRun) -> None:
     """Runs the ranks of a scenario with a script, and closes its result. The engine calls this function."""
     is_fresh = context.is_delegated or "torch" not in sys.modules
@@ -73,7 +68,7 @@ def execute(run: _engine.ScriptRun) -> None:
         )
     if function and settings["arguments"]:
         raise _engine.InputError("script: a function has no command line; pass args= instead")
-    if not (is_fresh or forks.can_train()) or (not context.is_delegated and _keeps_gpus_from_forks()):
+    if not (is_fresh or forks.can_train()) or (not context.is_delegated and devices.are_closed_to_forks()):
         raise NeedsNewInterpreter
     from consim.launcher._coordinator.coordinator import Coordinator
 

@@ -44,7 +44,7 @@ def batch(base, seeds, *options):
     """Runs `consim batch`, and returns its number of jobs and the results."""
     pathlib.Path("base.toml").write_text(base)
     pathlib.Path("sweep.toml").write_text(f'base = "base.toml"\naxes.seed = {list(range(seeds))}\n')
-    sys.argv[1:] = ["batch", "sweep.toml", "-o", folder := tempfile.mkdtemp(dir="."), "--json", *options]
+    sys.argv[1:] = ["batch", "sweep.toml", "-o", tempfile.mkdtemp(dir="."), "--json", *options]
     consim.program._preload_pytorch = lambda: True  # the command forks, unless something else has imported PyTorch
     stdout = os.dup(1)
     with open("report.json", "w") as report:
@@ -207,6 +207,12 @@ def a_batch_runs_one_job_per_visible_gpu():
     os.environ["CUDA_VISIBLE_DEVICES"] = "2"
     jobs, results = batch(DIGITS, 2)
     assert jobs == 1 and devices_of(results) == ["cuda:0"] * 2
+
+
+def a_batch_says_why_it_uses_the_cpu():
+    os.environ["PRETEND_OLD_DRIVER"] = "1"
+    (result,) = batch(DIGITS, 1)[1]
+    assert devices_of([result]) == ["cpu"] and any("too old" in note for note in result.notes), result.notes
 
 
 def a_batch_on_one_gpu_runs_one_job():
