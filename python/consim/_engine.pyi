@@ -292,8 +292,6 @@ class Sweep:
 
     def tuned(self) -> list: ...
 
-def signal_is_pending() -> bool: ...
-
 def has_nvidia_gpu() -> bool: ...
 
 def note_on_unused_gpu(reason: str) -> str: ...
@@ -510,9 +508,6 @@ class ConvolutionKernel:
     @staticmethod
     def find(x: Sequence[int], y: Sequence[int], size: int, stride: int, padding: int) -> ConvolutionKernel | None: ...
 
-    @property
-    def memory(self) -> int: ...
-
     def forward(self, addresses: Sequence[int]) -> None: ...
 
     def backward(self, addresses: Sequence[int]) -> None: ...
@@ -529,6 +524,16 @@ class MlpKernel:
     def find(widths: Sequence[int], label_smoothing: float) -> MlpKernel | None: ...
 
     def __call__(self, inputs: Annotated[NDArray[numpy.float32], dict(order='C', device='cpu', writable=False)], labels: Annotated[NDArray[numpy.int64], dict(order='C', device='cpu', writable=False)], parameters: Annotated[NDArray[numpy.float32], dict(order='C', device='cpu', writable=False)], gradient: Annotated[NDArray[numpy.float32], dict(order='C', device='cpu')]) -> float | None: ...
+
+def file_of_row(address: int) -> tuple[int, int] | None:
+    """
+    Returns the descriptor and the offset of the file that holds a row, if one does.
+    """
+
+def copy_blocks(targets: Sequence[int], sources: Sequence[int], sizes: Sequence[int]) -> None:
+    """
+    Copies blocks of these sizes in bytes between addresses that the caller has checked.
+    """
 
 class ScriptRun:
     """The run of a launched script: run/script.h and sim/kernel/replay.h."""
@@ -588,7 +593,7 @@ class ScriptRun:
 class ModelInfo:
     """The facts that python/engine/model_info.h lists."""
 
-    def __init__(self, *, parameters: Sequence[tuple[str, Sequence[int]]], buffers: Sequence[tuple[str, Sequence[int]]], aliases: Sequence[tuple[str, str]], initial_buffers: Annotated[NDArray[numpy.float32], dict(shape=(None,), order='C', device='cpu', writable=False)], fingerprint: int, translates: bool, metric_names: Sequence[str], train_samples: int, test_samples: int, labels: Annotated[NDArray[numpy.int32], dict(shape=(None,), order='C', device='cpu', writable=False)], node_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], local_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], input_shape: Sequence[int], outputs: int, is_text: bool, input_mean: Sequence[float], input_deviation: Sequence[float], device: str, library: str, numerics: str, in_processes: bool, moves_gradients: bool, output_bytes: int, buffer_owners: Sequence[int], has_round_hooks: bool) -> None: ...
+    def __init__(self, *, parameters: Sequence[tuple[str, Sequence[int]]], buffers: Sequence[tuple[str, Sequence[int]]], aliases: Sequence[tuple[str, str]], initial_buffers: Annotated[NDArray[numpy.float32], dict(shape=(None,), order='C', device='cpu', writable=False)], fingerprint: int, translates: bool, metric_names: Sequence[str], train_samples: int, test_samples: int, labels: Annotated[NDArray[numpy.int32], dict(shape=(None,), order='C', device='cpu', writable=False)], node_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], local_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], input_shape: Sequence[int], outputs: int, is_text: bool, input_mean: Sequence[float], input_deviation: Sequence[float], device: str, library: str, numerics: str, in_processes: bool, maps_rows: bool, moves_gradients: bool, output_bytes: int, buffer_owners: Sequence[int], has_round_hooks: bool) -> None: ...
 
 class Turn:
     """A client's part in a round."""
@@ -633,6 +638,14 @@ class Rounds:
 
     def length(self, step: int) -> int:
         """Returns the number of steps in the step's round."""
+
+    @property
+    def steps(self) -> int:
+        """The number of steps in the run."""
+
+    @property
+    def nodes(self) -> int:
+        """The number of nodes that train in the first step."""
 
     def first_round_of(self, clients: Sequence[int]) -> tuple[int, int]:
         """

@@ -428,12 +428,14 @@ sim::StepWork PythonLearner::work() const {
 std::unique_ptr<sim::LearnerWorker> PythonLearner::make_worker() const {
   const nb::gil_scoped_acquire lock;
   const nb::object worker = training_.attr("make_worker")();
-  const nb::object known = worker.attr("mlp");
   std::unique_ptr<MlpWithData> mlp;
-  if (!known.is_none() && built_in_data_ != nullptr && config().flipped_labels.empty())
-    mlp = std::make_unique<MlpWithData>(known.attr("kernel"), *built_in_data_, config());
-  else if (!known.is_none() && !known.attr("arrays").is_none())
-    mlp = std::make_unique<MlpWithData>(known.attr("kernel"), known.attr("arrays"));
+  if (const nb::object known = worker.attr("mlp"); !known.is_none()) {
+    const nb::object kernel = known.attr("kernel"), arrays = known.attr("arrays");
+    if (built_in_data_ != nullptr && config().flipped_labels.empty())
+      mlp = std::make_unique<MlpWithData>(kernel, *built_in_data_, config());
+    else if (!arrays.is_none())
+      mlp = std::make_unique<MlpWithData>(nb::handle(kernel), nb::handle(arrays));
+  }
   return std::make_unique<PythonWorker>(*this, worker, std::move(mlp));
 }
 

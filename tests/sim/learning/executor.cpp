@@ -2,8 +2,12 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <boost/test/unit_test.hpp>
+#include <condition_variable>
+#include <mutex>
 #include <string>
+#include <vector>
 
 #include "base/check.h"
 #include "sim/learning/operations/column_kernels.h"
@@ -141,6 +145,33 @@ BOOST_AUTO_TEST_CASE(generated_graphs_give_the_plain_loops_numbers_on_1_2_and_4_
       BOOST_TEST(runner.finished_tasks() == kind.tasks);
       BOOST_TEST(runner.unfinished_predecessors() == 0, "seed " << seed);
     }
+}
+
+// The first task of host 0 ends only once that of host 1 has started. A thread that took the
+// earliest task instead would start a second one on host 0.
+BOOST_AUTO_TEST_CASE(a_thread_passes_over_the_tasks_of_a_busy_host) {
+  struct Hosts final : sim::TaskRunner {
+    int host_of(const sim::TensorTask& task) const override { return gradient_of(task)->node / 10; }
+    void run_row(const sim::RowTask& task, int) override {
+      const int node = std::get<sim::LocalStep>(task).gradient.node;
+      std::unique_lock lock(mutex);
+      started.push_back(node);
+      changed.notify_all();
+      changed.wait(lock, [&] { return started.size() >= 2; });
+    }
+    void run_columns(const sim::ColumnTask&, sim::ColumnRange) override {}
+    void finished(const sim::TensorTask&) override {}
+    std::mutex mutex;
+    std::condition_variable changed;
+    std::vector<int> started;
+  } runner;
+  sim::Executor executor(2, runner, 10, kBytes);
+  auto lock = executor.lock();
+  for (const int node : {1, 2, 3, 10}) executor.submit(row(node), {});
+  executor.help_until(lock, [] { return false; });
+  BOOST_REQUIRE(runner.started.size() == 4U);
+  std::sort(runner.started.begin(), runner.started.begin() + 2);
+  BOOST_TEST(runner.started == (std::vector{1, 10, 2, 3}), boost::test_tools::per_element());
 }
 
 // Many small tasks, so that threads meet at the queue all the time.
