@@ -47,7 +47,7 @@ from consim._state.replica import Rows
 from consim._state.replicas import Replicas
 from consim._task import model_info, timing, trial
 from consim._task.task import Options, Task
-from consim._torch import torch_state
+from consim._torch import heap, torch_state
 from consim._torch.precision import Precision
 from consim._updates.optimizers import Optimizer
 
@@ -189,6 +189,8 @@ class Training:
             with torch_state.seeded(0), task.train.unopened():
                 self.batches = Batches(task.data, settings, findings.note)
             self.replicas = runner.replicas_for(_loss_for(task, settings, findings))
+            self._largest_parameter = max(map(size_of, self.replicas.first.parameters.tensors))
+            heap.keep_freed_blocks(self._largest_parameter)
             self.shared_generators = runner.shared_generators()
             recipe = task.optimizer
             self.optimizer = Optimizer(recipe, self.replicas, runner.learning_rate, threads) if recipe else None
@@ -261,7 +263,7 @@ class Training:
         self._pool.close()
         self.replicas.common.spare_rows.clear()
         self.replicas.common.rounds = self._rounds
-        torch_state.release_freed_memory()  # that of the trial steps, which other threads and processes can't reuse
+        heap.release()  # that of the trial steps, which other threads and processes can't reuse
         self._pool.hosts = min(nodes, self._workers)
         self.replicas.common.keeps_rows = 4 * self.replicas.first.size * nodes <= _KEPT_BYTES
         self.local_nodes = LocalNodes(self.replicas, self.precision, self.optimizer, self._runner.client_state)
@@ -278,6 +280,8 @@ class Training:
         if not (self._holds_rows or batching):
             self.shares_process = self._workers > 1 and not self.in_processes
             runner.is_parallel = self._workers > 1 or self.in_processes
+            if self.in_processes and self.replicas.maps_rows:
+                self._start_processes(min(self._workers, self._rounds.nodes if self._rounds else 1))
             return None
         if plan.in_processes or runner.options.requested_threads > self.threads_per_gradient:
             name = "processes" if plan.in_processes else "threads"
@@ -289,12 +293,20 @@ class Training:
             self.optimizer.wait_for_buffers = backend.results.synchronize
         return backend
 
+    def _start_processes(self, count: int) -> None:
+        """A later fork would keep its own copy of the engine's averaged model, once that changes."""
+        heap.release()
+        for index in range(count):
+            self._pool.process(index)
+        heap.keep_freed_blocks()  # this process computes no more steps
+
     def make_worker(self) -> Worker | processes.ProcessWorker:
         return self._only_worker or (self._pool.make_worker() if self.in_processes else self.make_local_worker())
 
     def make_local_worker(self) -> Worker:
         torch.get_num_threads()  # a thread's first such call resets it to the last count that any thread has set
         torch.set_num_threads(self.threads_per_gradient)  # for this thread
+        heap.keep_freed_blocks(self._largest_parameter)  # for this process
         with self.precision.step(), self.replicas.common.turn:
             return Worker(self)
 

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 from consim import _engine
+from consim._torch import heap
 
 Result = TypeVar("Result")
 
@@ -253,26 +254,6 @@ def obstacle_to_processes(device: str) -> str:
     return ""
 
 
-_MMAP_THRESHOLD, _TRIM_THRESHOLD = -3, -1  # parameters of mallopt
-
-
-def _keep_freed_memory(block_bytes: int, total_bytes: int) -> None:
-    """Makes malloc keep freed blocks of up to `block_bytes`, and `total_bytes` in all.
-
-    Otherwise it returns them to the system and requests them again in each step, which slows ResNet-20 by a quarter."""
-    with contextlib.suppress(AttributeError):  # the C library isn't glibc
-        libc = ctypes.CDLL(None)
-        libc.mallopt(_MMAP_THRESHOLD, min(block_bytes, 32 << 20))  # the maximum in older versions
-        libc.mallopt(_MMAP_THRESHOLD, block_bytes)
-        libc.mallopt(_TRIM_THRESHOLD, total_bytes)
-    release_freed_memory()
-
-
-def release_freed_memory() -> None:
-    with contextlib.suppress(AttributeError):
-        ctypes.CDLL(None).malloc_trim(0)
-
-
 class _State:
     """The global state that runs change: PyTorch's thread count, malloc's thresholds and all random generators."""
 
@@ -289,7 +270,8 @@ class _State:
             if self.runs == 0:
                 self.before = self._now()
                 _generator_lock.states = None
-                _keep_freed_memory(1 << 30, 1 << 30)
+                heap.keep_freed_blocks()
+                heap.release()
             self.runs += 1
         try:
             self._take_one_thread()
@@ -302,7 +284,8 @@ class _State:
                         self.of_gpus.close()
                         self.of_gpus = None
                     self._restore(*self.before)
-                    _keep_freed_memory(32 << 20, 64 << 20)  # the maxima of glibc's own adaptive thresholds
+                    heap.restore()
+                    heap.release()
 
     def make_deterministic(self, device: str = "cpu") -> None:
         """Makes GPUs and multithreaded kernels deterministic until the last run ends. Requires a `kept` block."""

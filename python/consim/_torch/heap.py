@@ -1,0 +1,37 @@
+"""Sets which freed blocks malloc keeps for reuse. It has no effect unless the C library is glibc.
+
+A block that goes back to the system costs page faults when the next step needs it again, which slows ResNet-20 by a
+quarter. But before version 2.38, glibc rarely finds a freed tensor's block large enough for the next one of that size,
+so the heap grows to about twice what a step needs."""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+
+_MMAP_THRESHOLD, _TRIM_THRESHOLD = -3, -1  # parameters of mallopt
+_ADAPTIVE_LIMIT, _ALL = 32 << 20, 1 << 30  # bytes; by default, glibc keeps no block above the first
+
+
+def keep_freed_blocks(largest_parameter: int = 0) -> None:
+    """Keeps all blocks, unless one parameter has so many bytes that their holes would add up to several models."""
+    _keep(_ALL if largest_parameter < _ADAPTIVE_LIMIT else min(_ALL, largest_parameter // 4), _ALL)
+
+
+def restore() -> None:
+    """Sets the maxima of glibc's adaptive thresholds, since it can't be told to adapt again."""
+    _keep(_ADAPTIVE_LIMIT, 2 * _ADAPTIVE_LIMIT)
+
+
+def release() -> None:
+    """Returns the pages of all freed blocks to the system."""
+    with contextlib.suppress(AttributeError):
+        ctypes.CDLL(None).malloc_trim(0)
+
+
+def _keep(block_bytes: int, total_bytes: int) -> None:
+    with contextlib.suppress(AttributeError):
+        libc = ctypes.CDLL(None)
+        libc.mallopt(_MMAP_THRESHOLD, min(block_bytes, _ADAPTIVE_LIMIT))  # the maximum in older versions
+        libc.mallopt(_MMAP_THRESHOLD, block_bytes)
+        libc.mallopt(_TRIM_THRESHOLD, total_bytes)
