@@ -137,24 +137,20 @@ class _Clock(Callback):
 
 
 def _plain_seconds(model: nn.Module, data: tuple[Tensor, Tensor], nodes: int, steps: int, device: str) -> float:
-    """Times a loop over the nodes with consim's global settings. Its data is on the device, and it doesn't mix."""
+    """Times a loop over the nodes with PyTorch's default settings. Its data is on the device, and it doesn't mix."""
     models, (inputs, targets) = (
         [copy.deepcopy(model).to(device) for _ in range(nodes)],
         (one.to(device) for one in data),
     )
     optimizers = [torch.optim.SGD(one.parameters(), _RATE, _MOMENTUM) for one in models]
     times = []
-    with torch_state.state.kept():
-        torch.set_num_threads(_engine.usable_cores())
-        if device != "cpu":
-            torch_state.state.make_deterministic(device)
-        for _ in range(_WARM_UP + steps):
-            for own, optimizer in zip(models, optimizers):
-                batch = torch.randint(len(inputs), (_BATCH,), device=device)
-                optimizer.zero_grad()
-                loss = F.cross_entropy(own(inputs[batch]), targets[batch])
-                loss.backward()
-                optimizer.step()
-            loss.item()  # waits for the device
-            times.append(time.perf_counter())
+    for _ in range(_WARM_UP + steps):
+        for own, optimizer in zip(models, optimizers):
+            batch = torch.randint(len(inputs), (_BATCH,), device=device)
+            optimizer.zero_grad()
+            loss = F.cross_entropy(own(inputs[batch]), targets[batch])
+            loss.backward()
+            optimizer.step()
+        loss.item()  # waits for the device
+        times.append(time.perf_counter())
     return times[-1] - times[_WARM_UP - 1]

@@ -100,6 +100,7 @@ class PythonWorker final : public sim::LearnerWorker {
         mlp_(std::move(mlp)),
         gradient_(worker.attr("gradient")),
         evaluate_(worker.attr("evaluate")),
+        evaluate_all_(learner.device() == "cpu" ? nb::object() : worker.attr("evaluate_all")),
         translate_(worker.attr("translate")),
         metrics_(worker.attr("metrics")),
         statistics_(worker.attr("statistics")),
@@ -107,13 +108,14 @@ class PythonWorker final : public sim::LearnerWorker {
         hessian_product_(worker.attr("hessian_product")) {}
   ~PythonWorker() override {
     const nb::gil_scoped_acquire lock;
-    for (nb::object* method : {&gradient_, &evaluate_, &translate_, &metrics_, &statistics_,
-                               &sample_gradient_, &hessian_product_})
+    for (nb::object* method : {&gradient_, &evaluate_, &evaluate_all_, &translate_, &metrics_,
+                               &statistics_, &sample_gradient_, &hessian_product_})
       method->reset();
   }
   PythonWorker(const PythonWorker&) = delete;
   PythonWorker& operator=(const PythonWorker&) = delete;
 
+  void end_early_if(sim::IsStopped is_stopped) override { is_stopped_ = std::move(is_stopped); }
   void choose_model(const sim::ModelChoice& choice) override { choice_ = choice; }
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {
@@ -139,35 +141,13 @@ class PythonWorker final : public sim::LearnerWorker {
   }
   sim::Score evaluate(sim::Split split, std::int64_t part, sim::ConstRow parameters,
                       sim::ConstRow buffers) override {
-    return evaluate_weighted(split, part, parameters, buffers).score;
+    return score(split, part, {parameters, buffers, {}}, false).score;
   }
+  // The engine only adds up the scores of a model's parts. On a device, the first part therefore
+  // gets the sums of all, so that the host waits once.
   sim::WeightedScore evaluate_weighted(sim::Split split, std::int64_t part,
                                        sim::ConstRow parameters, sim::ConstRow buffers) override {
-    const PythonLearner::Part found = learner_.part_of(split, part);
-    const std::vector<std::int64_t>& samples = found.samples;
-    const bool of_training = split == sim::Split::kTrain;
-    const Rows rows{parameters, buffers, {}};
-    const std::uint64_t own_seed =
-        learner_.seed({of_training ? 0 : 1, part}, base::Purpose::kValidation);
-    const nb::gil_scoped_acquire lock;
-    const auto [loss, weight, correct, among_5, scored, log_loss] = nb::cast<std::array<double, 6>>(
-        invoke_method(evaluate_, rows, own_seed, array_of(samples), found.source, found.is_first));
-    std::vector<double> metrics;
-    if (!of_training && found.is_last && !learner_.metric_names().empty())
-      metrics = nb::cast<std::vector<double>>(call(metrics_, own_seed));
-    base::BleuCounts translations;
-    if (const auto count = learner_.translated(part); split == sim::Split::kTest && count > 0)
-      translations = learner_.compare_translations(
-          part, numbers<std::int64_t>(
-                    invoke_method(translate_, rows, own_seed, array_of(samples), count)));
-    return {.score = {.loss = loss,
-                      .correct = correct,
-                      .among_5 = among_5,
-                      .samples = static_cast<std::int64_t>(scored),
-                      .translations = translations,
-                      .metrics = std::move(metrics)},
-            .weight = weight,
-            .log_loss = log_loss};
+    return score(split, part, {parameters, buffers, {}}, evaluate_all_.is_valid());
   }
   std::int64_t sample_gradient(std::int64_t part, sim::ConstRow parameters, sim::ConstRow buffers,
                                sim::Row gradient) override {
@@ -201,6 +181,53 @@ class PythonWorker final : public sim::LearnerWorker {
     return result;
   }
 
+  using Sums = std::array<double, 6>;  ///< scoring.Score
+
+  std::uint64_t seed_of(sim::Split split, std::int64_t part) const {
+    return learner_.seed({split == sim::Split::kTrain ? 0 : 1, part}, base::Purpose::kValidation);
+  }
+
+  // Returns the sums over all parts of one model if `first` is its first part, and otherwise zeros.
+  Sums sums_of_all(sim::Split split, std::int64_t first, const Rows& rows) const {
+    PythonLearner::Part found = learner_.part_of(split, first);
+    if (!found.is_first) return {};
+    nb::list parts;
+    for (std::int64_t part = first;; found = learner_.part_of(split, ++part)) {
+      parts.append(nb::make_tuple(seed_of(split, part), array_of(found.samples)));
+      if (found.is_last) break;
+    }
+    const nb::object is_stopped = nb::cpp_function([poll = is_stopped_] { return poll && poll(); });
+    return nb::cast<Sums>(invoke_method(evaluate_all_, rows, parts, found.source, is_stopped));
+  }
+
+  sim::WeightedScore score(sim::Split split, std::int64_t part, const Rows& rows, bool joins) {
+    const PythonLearner::Part found = learner_.part_of(split, part);
+    const std::vector<std::int64_t>& samples = found.samples;
+    const std::uint64_t own_seed = seed_of(split, part);
+    const nb::gil_scoped_acquire lock;
+    const auto [loss, weight, correct, among_5, scored, log_loss] =
+        joins ? sums_of_all(split, part, rows)
+              : nb::cast<Sums>(invoke_method(evaluate_, rows, own_seed, array_of(samples),
+                                             found.source, found.is_first));
+    if (joins && is_stopped_ && is_stopped_()) return {};  // the metrics may lack batches
+    std::vector<double> metrics;
+    if (split != sim::Split::kTrain && found.is_last && !learner_.metric_names().empty())
+      metrics = nb::cast<std::vector<double>>(call(metrics_, own_seed));
+    base::BleuCounts translations;
+    if (const auto count = learner_.translated(part); split == sim::Split::kTest && count > 0)
+      translations = learner_.compare_translations(
+          part, numbers<std::int64_t>(
+                    invoke_method(translate_, rows, own_seed, array_of(samples), count)));
+    return {.score = {.loss = loss,
+                      .correct = correct,
+                      .among_5 = among_5,
+                      .samples = static_cast<std::int64_t>(scored),
+                      .translations = translations,
+                      .metrics = std::move(metrics)},
+            .weight = weight,
+            .log_loss = log_loss};
+  }
+
   double train(sim::BatchPlace place, std::int64_t count, const Rows& rows) {
     const std::vector<std::int64_t> batch = learner_.batch(place);
     const nb::gil_scoped_acquire lock;
@@ -219,8 +246,10 @@ class PythonWorker final : public sim::LearnerWorker {
 
   const PythonLearner& learner_;
   std::unique_ptr<BuiltInMlp> mlp_;  ///< null for other models
-  nb::object gradient_, evaluate_, translate_, metrics_, statistics_, sample_gradient_,
-      hessian_product_;
+  nb::object gradient_, evaluate_;
+  nb::object evaluate_all_;  ///< null on the CPU
+  nb::object translate_, metrics_, statistics_, sample_gradient_, hessian_product_;
+  sim::IsStopped is_stopped_;
   sim::StepEffects effects_;
   sim::ModelChoice choice_;
 };

@@ -1,7 +1,7 @@
 """Computes for many nodes at once, with PyTorch on any device. It implements sim/learning/tasks/backend.h.
 
     choice       whether a run uses this backend, and how many nodes share a call
-    device       the device's memory, and transfers that don't wait for it
+    device       the device's memory, and results that are downloaded together
     rows         the nodes' variables as tensors, with those that don't fit on the host
     gradients    the gradients of a batch of nodes; vectorized.py computes them in one call
     updates      optimizer steps
@@ -17,7 +17,6 @@ from __future__ import annotations
 import operator
 from typing import Any
 
-from consim import _engine
 from consim._backend.device import Results
 from consim._backend.gradients import Gradients
 from consim._backend.measures import Measures
@@ -26,7 +25,7 @@ from consim._backend.rows import DeviceRows, Host, HostRows
 from consim._backend.updates import Updates
 from consim._backend.vectorized import Vectorized
 from consim._gradients.worker import Worker
-from consim._torch.compat import OutOfMemory
+from consim._torch import out_of_memory
 
 
 class Backend:
@@ -37,6 +36,7 @@ class Backend:
     ) -> None:
         """`reserved` is the number of bytes that custom optimizers will allocate on the device."""
         self.holds_rows, self.nodes_per_call = holds_rows, vectorized.nodes if vectorized else 1
+        self._last_parameters = worker.replicas.common.last_parameters
         self._modes, first = worker.precision.step, worker.replicas.first
         self.rows = DeviceRows(host, first, reserved) if holds_rows else HostRows(host, first)
         self.results = Results()
@@ -44,6 +44,9 @@ class Backend:
         if isinstance(self.rows, DeviceRows):
             self.updates, self.mixing = Updates(self.rows), Mixing(self.rows, first.findings.note)
             self.measures = Measures(self.rows, self.results)
+            self._last_parameters.resident = self.rows.resident_copy
+            if vectorized is None and first.device.type != "cpu":
+                self.nodes_per_call = self.rows.nodes_at_once
 
     def run(self, discarded: list[int], operation: str, *arguments: Any) -> Any:
         """Drops the copies of the `discarded` rows, and calls an operation such as "mixing.sum"."""
@@ -51,13 +54,12 @@ class Backend:
         try:
             with self._modes():
                 return operator.attrgetter(operation)(self)(*arguments)
-        except OutOfMemory as error:
-            raise _engine.InputError(
-                "device: out of memory; run fewer jobs on it, or try kernels=False, workload.micro_batch_size or "
-                'backend="host" (docs/gpu.md)'
-            ) from error
+        except Exception as error:
+            out_of_memory.check(error)
+            raise
 
     def close(self) -> None:
         """Frees the device's memory and the references to the engine's, even if a traceback keeps this object."""
+        self._last_parameters.resident = lambda _: None
         for part in (self.rows, self.results, self):
             vars(part).clear()

@@ -20,7 +20,7 @@ from consim._backend.vectorized import Vectorized
 from consim._gradients.worker import Setup, Worker
 from consim._state.findings import RepeatTrial
 from consim._state.replica import Replica
-from consim._torch import compat, torch_state
+from consim._torch import compat, out_of_memory, torch_state
 from consim._torch.vmap_rules import Unsupported
 from consim._updates.optimizers import Optimizer
 
@@ -48,9 +48,8 @@ def _obstacle_to_rows(replica: Replica) -> str:
         return "PyTorch is older than 2.6"
     try:
         torch.ones(1, dtype=torch.float64, device=replica.device)
-    except compat.OutOfMemory:
-        raise
-    except (TypeError, RuntimeError):
+    except (TypeError, RuntimeError) as error:
+        out_of_memory.check(error)
         return "the device has no float64"
     is_large = WORKING_ROWS * 4 * replica.size > device.memory_of(replica.device).total // 2
     return "the model is too large for optimizer steps on the device" if is_large else ""
@@ -98,9 +97,10 @@ def find_batching(training: Setup, batch_size: int, nodes: int, is_on_device: bo
         if most < least:
             return None
         _compare(worker, trials)
-    except (RepeatTrial, compat.OutOfMemory):
+    except RepeatTrial:
         raise
     except Exception as error:
+        out_of_memory.check(error)
         if is_on_device:
             reason = str(error).partition("\n")[0].partition(". ")[0]
             reason = reason if isinstance(error, Unsupported) else f"torch.vmap can't run the model ({reason})"

@@ -1,4 +1,4 @@
-"""The memory of a device, and transfers that rarely wait for it."""
+"""The memory of a device, and results that are downloaded together."""
 
 from __future__ import annotations
 
@@ -30,13 +30,6 @@ def memory_of(device: torch.device) -> Memory:
     return Memory(total, min(total, free + module.memory_reserved(index)) - module.memory_allocated(index))
 
 
-def upload(tensor: Tensor, device: torch.device) -> Tensor:
-    """Copies a tensor to the device without waiting. The caller must not change it afterwards."""
-    if device.type == "cuda" and tensor.device.type == "cpu":
-        tensor = tensor.pin_memory()
-    return tensor.to(device, non_blocking=device.type != "cpu")
-
-
 class Results:
     """Small results on the device, which are downloaded together."""
 
@@ -59,6 +52,6 @@ class Results:
     def read(self) -> numpy.ndarray:
         """Returns the engine's values since the last call, in order."""
         self.synchronize()
-        values = numpy.concatenate(self._scalars)
+        values = numpy.concatenate([numpy.zeros(0), *self._scalars])
         self._scalars.clear()
         return values

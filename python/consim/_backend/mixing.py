@@ -9,9 +9,9 @@ import numpy
 import torch
 from torch import Tensor
 
-from consim._backend.device import upload
 from consim._backend.rows import DeviceRows
-from consim._torch.compat import OutOfMemory
+from consim._torch import out_of_memory
+from consim._torch.transfers import upload
 from consim._updates.tensor_calls import Call
 
 
@@ -106,9 +106,8 @@ class Mixing:
         given = [rows[row] for row in inputs]
         try:
             results = function.results(given, len(outputs), rows.shapes)
-        except OutOfMemory:
-            raise
         except (RuntimeError, TypeError) as error:  # it uses NumPy, or tensors of its own on the CPU
+            out_of_memory.check(error)
             results = function.results([one.cpu() for one in given], len(outputs), rows.shapes)
             reason = str(error).partition("\n")[0]
             self._note(f"rule: the function {function.name} runs on the CPU, since it fails on the device: {reason}")

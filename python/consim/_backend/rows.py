@@ -15,6 +15,7 @@ from torch import Tensor
 from consim._backend import device
 from consim._state.replica import Replica
 from consim._torch import compat
+from consim._torch.transfers import upload
 
 Job = TypeVar("Job")
 
@@ -63,7 +64,7 @@ class HostRows:
         mask = numpy.ones(self.size, bool)
         for begin, end in self._host.undecayed():
             mask[begin:end] = False
-        return None if mask.all() else device.upload(torch.from_numpy(mask), self.device)
+        return None if mask.all() else upload(torch.from_numpy(mask), self.device)
 
 
 class DeviceRows(HostRows):
@@ -74,6 +75,17 @@ class DeviceRows(HostRows):
         self._capacity = max(0, (device.memory_of(self.device).free // 2 - reserved) // (4 * self.size) - WORKING_ROWS)
         self._resident: collections.OrderedDict[int, Tensor] = collections.OrderedDict()
         self._note = replica.findings.note
+        self._addresses: dict[int, int] = {}  # of the resident rows that the host has too
+
+    @property
+    def nodes_at_once(self) -> int:
+        """The number of separately computed nodes that share a wait. Their rows must stay resident meanwhile."""
+        return max(1, min(256, _CHUNK // self.size, self._capacity // (2 * WORKING_ROWS)))
+
+    def resident_copy(self, array: numpy.ndarray) -> Tensor | None:
+        """Returns the device's copy of a row in the engine's memory, if it has one."""
+        address = array.ctypes.data
+        return next((self._resident[row] for row, own in self._addresses.items() if own == address), None)
 
     def __getitem__(self, row: int) -> Tensor:
         if row in self._resident:
@@ -81,7 +93,9 @@ class DeviceRows(HostRows):
             return self._resident[row]
         if row == NO_ROW:
             return super().__getitem__(row)
-        values = self._resident[row] = super().__getitem__(row).to(self.device, copy=True)
+        on_host = super().__getitem__(row)
+        values = self._resident[row] = on_host.to(self.device, copy=True)
+        self._addresses[row] = on_host.data_ptr()
         self._evict()
         return values
 
@@ -97,9 +111,11 @@ class DeviceRows(HostRows):
     def discard(self, rows: Sequence[int]) -> None:
         for row in rows:
             self._resident.pop(row, None)
+            self._addresses.pop(row, None)
 
     def download(self, row: int, out: numpy.ndarray) -> None:
         torch.from_numpy(out).copy_(self._resident[row])
+        self._addresses[row] = out.ctypes.data
 
     def batches(self, jobs: Sequence[Job], kind: Callable[[Job], Hashable]) -> Iterator[list[Job]]:
         """Groups jobs of the same kind, so that a matrix with a row for each stays small."""
@@ -127,7 +143,7 @@ class DeviceRows(HostRows):
         while len(self._resident) > self._capacity:
             oldest = next(iter(self._resident))
             self._host.row(oldest)  # downloads it
-            del self._resident[oldest]
+            self.discard([oldest])
             self._note(
                 "device: the nodes' state doesn't fit in its memory, so part of it moves to and from the host; local "
                 'steps need fewer transfers with run.measure = "recorded" and a large run.record_every_steps'

@@ -14,12 +14,12 @@ import numpy
 import torch
 from torch import Tensor
 
-from consim._backend.device import upload
 from consim._gradients.worker import Worker
 from consim._output import step_values
 from consim._state.snapshot import Containers
 from consim._torch.compat import version_of
 from consim._torch.nested import each, tensors_in
+from consim._torch.transfers import download, upload
 from consim._torch.vmap_rules import AsOneNode, Unsupported, without_fallback_warning
 
 _COUNTER = "num_batches_tracked"
@@ -100,7 +100,7 @@ class Vectorized:
         found = torch.autograd.grad(losses.sum(), leaves, allow_unused=True)
         gradients = [torch.zeros_like(part) if one is None else one for one, part in zip(found, parts)]
         idle = [index for index, one in enumerate(found) if one is None]
-        means = {name: sum(one.cpu().double() for one in same) / len(same) for name, same in reported.items()}
+        means = {name: sum(one.double() for one in same) / len(same) for name, same in download(reported).items()}
         values = [{name: float(mean[i]) for name, mean in means.items()} for i in range(self.nodes)]
         final = self._joined(buffers) if states.size else None
         return Step(losses.detach(), self._joined(gradients), final, idle, values)

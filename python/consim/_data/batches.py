@@ -11,7 +11,7 @@ import torch
 from torch import Tensor
 
 from consim import _engine
-from consim._data import collation, lists
+from consim._data import augmentation, collation, lists
 from consim._data.node_data import PerNode
 from consim._data.samples import Arrays, Columns, Place, Samples, Selection, UserSamples
 from consim._torch.nested import cloned
@@ -143,9 +143,7 @@ class Batches:
     def _read_augmented(self, indices: numpy.ndarray, place: Place) -> Any:
         content = self.train.read(torch.from_numpy(indices), place)
         if self._augments:
-            images = content[0].to("cpu", torch.float32, copy=True).contiguous()
-            _engine.augment(images.numpy(), self._seed, place)
-            content = torch.empty_like(content[0]).copy_(images), content[1]
+            content = augmentation.augmented(content[0], self._seed, place), content[1]
         return content
 
     def augmented(self, indices: numpy.ndarray, place: Place) -> Batch:

@@ -19,6 +19,7 @@ from consim import _engine
 from consim._data import collation
 from consim._state import reach
 from consim._torch.nested import each
+from consim._torch.transfers import upload
 
 
 @dataclasses.dataclass(frozen=True)
@@ -92,9 +93,11 @@ class Arrays(Samples):
         return len(self.inputs)
 
     def batch(self, indices: Tensor, place: Place | None = None) -> tuple[Tensor, Tensor]:
+        copies: dict[torch.device, Tensor] = {}
         if self.inputs.is_sparse:
-            return self.inputs.index_select(0, indices.to(self.inputs.device)), self.targets[indices]
-        inputs, targets = _rows(self.inputs, indices), _rows(self.targets, indices)
+            inputs = self.inputs.index_select(0, _beside(self.inputs, indices, copies))
+            return inputs, self.targets[_beside(self.targets, indices, copies)]
+        inputs, targets = _rows(self.inputs, indices, copies), _rows(self.targets, indices, copies)
         return inputs.contiguous(memory_format=self._format), targets
 
     def find_labels(self) -> None:
@@ -113,9 +116,10 @@ class Columns(Samples):
         return self._size
 
     def batch(self, indices: Tensor, place: Place | None = None) -> Any:
+        copies: dict[torch.device, Tensor] = {}
         return each(
             self.columns,
-            lambda column: collation.usual_type(_rows(column, indices)),
+            lambda column: collation.usual_type(_rows(column, indices, copies)),
             lambda column: column[indices.numpy()].tolist(),
         )
 
@@ -248,11 +252,20 @@ class Selection(Samples):
         return self._whole.read(self._indices[indices], place)
 
 
-def _rows(tensor: Tensor, indices: Tensor) -> Tensor:
+def _beside(tensor: Tensor, indices: Tensor, copies: dict[torch.device, Tensor]) -> Tensor:
+    """Returns the indices on the tensor's device. `copies` keeps them for the batch's other tensors."""
+    if (device := tensor.device) not in copies:
+        copies[device] = upload(indices, device)
+    return copies[device]
+
+
+def _rows(tensor: Tensor, indices: Tensor, copies: dict[torch.device, Tensor]) -> Tensor:
+    if tensor.device != indices.device:
+        indices = _beside(tensor, indices, copies)
     if str(tensor.dtype) in collation.WIDE_UNSIGNED:  # PyTorch 2.6 can't index these types
         same_width = getattr(torch, str(tensor.dtype).removeprefix("torch.u"))
         return tensor.view(same_width)[indices].view(tensor.dtype).long()
-    is_plain = tensor.layout == torch.strided and tensor.device == indices.device and tensor.is_contiguous()
+    is_plain = tensor.layout == torch.strided and tensor.is_contiguous()
     return tensor.index_select(0, indices) if is_plain and tensor.dim() < 4 else tensor[indices]  # the first is faster
 
 

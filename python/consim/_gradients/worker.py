@@ -6,7 +6,7 @@ import contextlib
 import functools
 import math
 from collections.abc import Callable, Iterator
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol, SupportsFloat, TypeVar
 
 import numpy
 import torch
@@ -16,7 +16,7 @@ from consim import _engine
 from consim._cost.operators import Counter
 from consim._data.batches import Batch, Batches
 from consim._data.samples import Place
-from consim._gradients import kernels
+from consim._gradients import device_step, kernels
 from consim._gradients.nodes import LocalNodes
 from consim._gradients.plain_mlp import PlainMlp
 from consim._loss import micro_batches, scoring
@@ -27,9 +27,11 @@ from consim._output import step_values
 from consim._state.replica import Choice, Replica, Rows
 from consim._state.replicas import Replicas
 from consim._state.snapshot import same_bits
-from consim._torch import torch_state
-from consim._torch.nested import each, tensor_of, tensors_in, to_device
+from consim._torch import out_of_memory, torch_state
+from consim._torch.guesses import Guesses
+from consim._torch.nested import each, tensor_of, tensors_in
 from consim._torch.precision import Precision
+from consim._torch.transfers import download, to_device
 from consim.networks import Arranged
 
 Value = TypeVar("Value")
@@ -45,6 +47,14 @@ class Outcome(NamedTuple):
     change: numpy.ndarray | None  # what the forward pass added to the parameters
     values: dict[str, float]  # what the step has reported
     state: numpy.ndarray
+
+
+class _Scored(NamedTuple):
+    """The results of an evaluation batch."""
+
+    sums: scoring.Sums
+    misses_accuracy: bool  # although the targets look like classes
+    prediction: Any  # the arguments of the custom metrics, or None
 
 
 class Setup(Protocol):
@@ -83,6 +93,7 @@ class Worker:
         self._evaluates_with_gradients = self._observes_model = False
         self._needs_plain_kernels: set[str] = set()  # the names of the derivatives that do
         self._declares: dict[str, bool] = {}  # whether the step has returned a denominator, in training and otherwise
+        self._guesses = Guesses()
 
     def gradient(
         self, arrays: Any, seed: int, samples: numpy.ndarray, place: Place, wanted: int
@@ -113,6 +124,14 @@ class Worker:
         rows.state[:] = outcome.state
         return outcome[:4]
 
+    def launch(self, rows: Rows, seed: int, samples: numpy.ndarray, place: Place) -> device_step.Launched:
+        """Starts `gradient` for a node on a device, without waiting for it. Requires a single loss scale."""
+        own = contextlib.nullcontext(self.nodes.replica(rows, seed)) if self.nodes else self.copy(rows)
+        with own as replica, self.exclusive(seed, replica):
+            step = self._launched(replica, rows, self._batches.training(samples, place), len(samples), 1)
+            self.replicas.guards.after_step()
+        return step
+
     def has_only_rows(self, rows: Rows, seed: int) -> bool:
         """Whether the chosen model equals a new replica with these rows, as the fast paths require."""
         return self.nodes.is_unchanged(rows, seed) if self.nodes and rows.choice.is_own else not rows.choice.attributes
@@ -125,39 +144,61 @@ class Worker:
 
     def evaluate(self, arrays: Any, seed: int, samples: numpy.ndarray, source: str, is_first: bool) -> scoring.Score:
         """Scores a batch of `source` (Batches.plain). The first batch of a test set resets the custom metrics."""
-        rows, meter = Rows.of(arrays), None if source == "train" else self._meter
+        rows = Rows.of(arrays)
+        self._start_evaluation(rows, source, is_first)
+        scored = self._scored(rows, source, seed, samples)
+        return self._counted(scored if self._device.type == "cpu" else download(scored), seed, is_first)
+
+    def evaluate_all(
+        self, arrays: Any, parts: list[tuple[int, numpy.ndarray]], source: str, is_stopped: Callable[[], bool]
+    ) -> scoring.Score:
+        """Adds up the scores of all batches, each with its seed. On a device, they share one wait."""
+        rows, scores = Rows.of(arrays), [scoring.Score(0, 0, 0, 0, 0, 0)]
+        self._start_evaluation(rows, source, is_first=True)
+        jobs = [lambda part=part: None if is_stopped() else self._scored(rows, source, *part) for part in parts]
+        with self.replicas.common.turn:  # other threads must not use frozen weights before the guesses are confirmed
+            results = self._guesses.results(jobs, self.replicas.discard_temporaries)
+            for number, ((seed, _), scored) in enumerate(zip(parts, results)):
+                if scored is not None:
+                    scores.append(self._counted(scored, seed, is_first=number == 0))
+        return scoring.Score._make(map(sum, zip(*scores)))
+
+    def _start_evaluation(self, rows: Rows, source: str, is_first: bool) -> None:
         keep_averaged(self._evaluated_model, rows, source, is_first)
         if is_first and self.nodes:
             self.nodes.client_state.check_row(self.replicas.first, rows.state, self.replicas.initial_state)
 
-        def score(replica: Replica, found: scoring.Forward) -> tuple[scoring.Score, Any]:
+    def _scored(self, rows: Rows, source: str, seed: int, samples: numpy.ndarray) -> _Scored:
+        def score(replica: Replica, found: scoring.Forward) -> _Scored:
+            objective = self.objective(replica)
             with self.precision.forward(), torch.no_grad():
-                score = scoring.Scorer(self.objective(replica)).score(len(samples), found)
-            if (
-                math.isnan(score.correct)
-                and not self._meter
-                and scoring.looks_like_classes(found.targets, found.criteria)
-            ):
-                self._findings.note(scoring.NO_ACCURACY)
-            return score, meter and each(self.objective(replica).prediction(found.outputs, found.targets), _copy)
+                sums = scoring.Scorer(objective).score(len(samples), found)
+            if self._meter is None:
+                is_missed = sums.correct is None and scoring.looks_like_classes(found.targets, found.criteria)
+                return _Scored(sums, is_missed, None)
+            prediction = None if source == "train" else objective.prediction(found.outputs, found.targets)
+            return _Scored(sums, False, each(prediction, _copy))
 
-        def work() -> tuple[scoring.Score, Any]:
-            batch = functools.partial(self._batches.plain, samples, source)
-            return self._evaluated(rows, seed, batch, score, self._evaluates_with_gradients)
-
+        batch = functools.partial(self._batches.plain, samples, source)
         try:
-            result, prediction = work()
+            return self._evaluated(rows, seed, batch, score, self._evaluates_with_gradients)
         except RuntimeError as error:
+            out_of_memory.check(error)
             if self._evaluates_with_gradients or "does not require grad" not in str(error):
                 raise
-            self._evaluates_with_gradients = True  # it calls autograd itself, as for a gradient penalty
-            result, prediction = work()
-        if meter is not None:
+        self._evaluates_with_gradients = True  # it calls autograd itself, as for a gradient penalty
+        return self._evaluated(rows, seed, batch, score)
+
+    def _counted(self, scored: _Scored, seed: int, is_first: bool) -> scoring.Score:
+        """Updates the notes and the custom metrics with a batch whose tensors are on the host."""
+        if scored.misses_accuracy:
+            self._findings.note(scoring.NO_ACCURACY)
+        if self._meter is not None and scored.prediction is not None:
             with self.exclusive(seed):  # an update can't be repeated if it turns out to draw random numbers
                 if is_first:
-                    meter.reset()
-                meter.update(*prediction)
-        return result
+                    self._meter.reset()
+                self._meter.update(*scored.prediction)
+        return scored.sums.score()
 
     def metrics(self, seed: int) -> list[float]:
         """Returns the custom metrics of the test set whose batches it has just evaluated."""
@@ -266,11 +307,11 @@ class Worker:
 
             return self._evaluated(rows, seed, lambda: part, use, with_gradients=part is not batch)
 
-        with contextlib.suppress(Exception):  # an evaluation reports its own errors
+        with out_of_memory.suppress_others(Exception):  # an evaluation reports its own errors
             whole, again, square = measure(batch, 0), measure(batch, 1), 0.0
             for loss, norm, terms in (measure(part, 0) for part in batch.split(size)):
                 square += (weight * norm) ** 2 if (weight := mean.add(loss, terms)) else 0.0
-            pairs = zip(whole[:2], (mean.loss, mean.correction * math.sqrt(square)))
+            pairs = zip(whole[:2], (float(mean), mean.correction * math.sqrt(square)))
             tolerance = self.precision.tolerance
             if whole == again and not all(math.isclose(one, other, rel_tol=tolerance) for one, other in pairs):
                 self._findings.note(micro_batches.INEXACT)
@@ -290,16 +331,23 @@ class Worker:
 
     def train_step(self, replica: Replica, rows: Rows, batch: Batch, wanted: int, scale: float = 1) -> Outcome:
         """Writes the gradient, times `scale`, to `rows.out`. The loss is that of the first `wanted` samples."""
+        if self._device.type != "cpu":
+            return Outcome(*device_step.complete([self._launched(replica, rows, batch, wanted, scale)])[0])
         parameters = replica.parameters
         x = tensor_of(rows.parameters).to(self._device)
         values = self.new_values()
         with replica.loaded(rows._replace(parameters=x)), step_values.receiving(values):
             with parameters.gradient_in(rows.out) if self.replicas.moves_gradients else contextlib.nullcontext():
-                loss = self._backward(replica, batch, wanted, scale, values)
+                loss = float(self._backward(replica, batch, wanted, scale, values))
             is_same = same_bits(parameters.values(), x)
             change = None if is_same else (parameters.values() - x).cpu().numpy()
             idle = parameters.take_gradient(rows.out)
             return Outcome(loss, idle, change, values.means(), replica.state.current(rows.state))
+
+    def _launched(self, replica: Replica, rows: Rows, batch: Batch, wanted: int, scale: float) -> device_step.Launched:
+        self.replicas.common.last_parameters.clear()
+        values = self.new_values()
+        return device_step.launch(replica, rows, values, lambda: self._backward(replica, batch, wanted, scale, values))
 
     def new_values(self) -> step_values.Values:
         return step_values.Values(self._findings.value_names, self._findings.note)
@@ -327,7 +375,7 @@ class Worker:
                 break
         return outcome
 
-    def _backward(self, replica: Replica, batch: Batch, wanted: int, scale: float, values: step_values.Values) -> float:
+    def _backward(self, replica: Replica, batch: Batch, wanted: int, scale: float, values: step_values.Values) -> SupportsFloat:
         if self._micro_batch_size is not None:
             return self._accumulate(replica, batch, wanted, scale, values)
         objective = self.objective(replica)
@@ -337,27 +385,28 @@ class Worker:
         self.replicas.guards.check_leaves(replica, loss)
         values.end_forward()
         (loss if scale == 1 else scale * loss).backward()
-        return float(loss.detach())
+        return loss.detach() if self._device.type == "cpu" else loss.detach().clone()  # it may view a parameter
 
     def _accumulate(
         self, replica: Replica, batch: Batch, wanted: int, scale: float, values: step_values.Values
-    ) -> float:
+    ) -> SupportsFloat:
         size = self._micro_batch_size or batch.size
         mean, computed_loss = micro_batches.Mean(wanted), self._findings.computes_loss
         for first, part in zip(range(0, wanted, size), batch.split(size)):
             loss, terms = self._micro_batch_loss(replica, part, min(part.size, wanted - first))
             values.end_forward()
-            if weight := mean.add(float(loss.detach()), terms):
+            if isinstance(weight := mean.add(loss.detach(), terms), Tensor) or weight:
                 (scale * weight * loss).backward()
             values.end_micro_batch(terms.weight)
             del loss  # a graph without a backward pass still holds its activations
-        for parameter in replica.parameters.tensors:
-            if parameter.grad is not None and mean.correction != 1:
-                parameter.grad.mul_(mean.correction)
+        correction = mean.correction
+        for parameter in replica.parameters.tensors if isinstance(correction, Tensor) or correction != 1 else ():
+            if parameter.grad is not None:
+                parameter.grad.mul_(correction)
         is_first_trial = computed_loss != self._findings.computes_loss  # it missed the first micro-batch's criteria
         if not mean.is_exact and not is_first_trial:
             self._findings.note(micro_batches.INEXACT)
-        return mean.loss
+        return mean
 
     def _micro_batch_loss(self, replica: Replica, batch: Batch, wanted: int) -> tuple[Tensor, micro_batches.Terms]:
         """Keeps no reference to the logits, so that the backward pass frees them as it goes."""
@@ -372,7 +421,9 @@ class Worker:
         if not in_loss.criteria and any(one.dim() == 0 for one in tensors_in(outputs)):
             self._findings.computes_loss = True  # found in a trial step
         self._check_declared("training", declared := objective.denominator(outputs))
-        return loss, micro_batches.terms_of(loss, in_loss.criteria or in_model.criteria, targets, wanted, declared)
+        criteria = in_loss.criteria or in_model.criteria
+        on_device = declared is None and micro_batches.terms_on_device(loss, criteria, wanted)
+        return loss, on_device or micro_batches.terms_of(loss, criteria, targets, wanted, declared)
 
     def _check_declared(self, mode: str, denominator: float | None) -> None:
         if self._declares.setdefault(mode, denominator is not None) != (denominator is not None):
@@ -435,7 +486,9 @@ class Worker:
         if backward.__name__ not in self._needs_plain_kernels:
             try:
                 return self._evaluated(rows, seed, batch, differentiate)
-            except RuntimeError:  # fused attention has no second derivative, and cuDNN's RNNs none in evaluation mode
+            except RuntimeError as error:
+                out_of_memory.check(error)
+                # Fused attention has no second derivative, and cuDNN's RNNs have none in evaluation mode.
                 self._needs_plain_kernels.add(backward.__name__)
         return self._evaluated(rows, seed, batch, differentiate, is_plain=True)
 

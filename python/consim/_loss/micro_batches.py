@@ -7,6 +7,7 @@ batches in the same way (scoring.py)."""
 
 from __future__ import annotations
 
+import dataclasses
 import math
 from collections.abc import Sequence
 from typing import Any, NamedTuple
@@ -14,7 +15,8 @@ from typing import Any, NamedTuple
 import torch
 from torch import Tensor
 
-from consim._loss.criteria import Criterion, of_targets
+from consim._loss.criteria import Criterion, is_same, of_targets
+from consim._torch.transfers import download, numbers
 
 INEXACT = (
     "workload.micro_batch_size: the weighted losses of the micro-batches don't add up to the loss of the whole batch, "
@@ -32,9 +34,22 @@ class Terms(NamedTuple):
     """The number of terms of a micro-batch's loss."""
 
     samples: int
-    weight: float  # d_k
+    weight: Any  # d_k: a number, or a scalar tensor from `terms_on_device`
     exact: float = math.nan  # the d_k that its cross-entropy alone would need
     divisor: str = ""  # what divides a summed cross-entropy: "targets", "size", or "unknown" without targets
+    size: int = 0  # the number of targets, including ignored ones, if d_k is a tensor
+
+
+def terms_on_device(loss: Tensor, criteria: Sequence[Criterion], samples: int) -> Terms | None:
+    """Returns d_k without waiting, if the loss is just a mean cross-entropy on a device, without class weights.
+
+    Its backward pass can run even for d_k = 0, since ignored targets get no gradient."""
+    if loss.device.type == "cpu" or len(criteria) != 1 or not (head := criteria[0]).has_labels:
+        return None
+    is_plain = head.options.get("reduction", "mean") == "mean" and head.options.get("weight") is None
+    if not (is_plain and is_same(head.result, loss) and head.targets.numel() > 0) or _has_other_terms(loss, head):
+        return None
+    return Terms(samples, head.counted.sum(), size=head.targets.numel())
 
 
 def terms_of(loss: Tensor, criteria: Sequence[Criterion], targets: Any, samples: int, declared: float | None) -> Terms:
@@ -44,10 +59,10 @@ def terms_of(loss: Tensor, criteria: Sequence[Criterion], targets: Any, samples:
     heads = criteria if len(criteria) == 1 else of_targets(criteria, loss, targets)
     if not heads or not heads[0].has_labels:
         return Terms(samples, samples)
-    head, counted = heads[0], int(heads[0].counted.sum())
-    terms = head.denominator(loss, samples, counted)
+    head, count = heads[0], heads[0].counted.sum()
+    counted, terms, value = numbers(count, head.denominator(loss, samples, count), loss.detach())
     has_other_terms = _has_other_terms(loss, head)
-    if counted == 0 and math.isnan(float(loss.detach())):  # 0/0
+    if counted == 0 and math.isnan(value):  # 0/0
         return Terms(samples, 0, 0, "unknown" if has_other_terms else "")
     if has_other_terms:
         return Terms(samples, samples, terms if counted > 0 else 0)
@@ -90,47 +105,67 @@ def _has_other_terms(loss: Tensor, head: Criterion) -> bool:
     return False
 
 
+@dataclasses.dataclass
 class Mean:
-    """The weighted mean of the losses of a mini-batch with `samples` samples.
+    """The weighted mean of the losses of a mini-batch with `samples` samples. `float` returns its value.
 
     Each backward pass needs its weight before Σ d_k is known. So the first micro-batch with any terms predicts the sum,
-    and `correction` is applied at the end. It is exactly 1 if all samples have the same number of terms."""
+    and `correction` is applied at the end. It is exactly 1 if all samples have the same number of terms. Weights and
+    the correction are tensors as long as every d_k is one."""
 
-    def __init__(self, samples: int) -> None:
-        self._samples = samples
-        self._parts: list[Terms] = []
-        self._predicted = self._sum = 0.0
-        self._last = math.nan
+    samples: int
+    _parts: list[Terms] = dataclasses.field(default_factory=list)
+    _losses: list[Any] = dataclasses.field(default_factory=list)
+    _predicted: float = 0.0
 
-    def add(self, loss: float, terms: Terms) -> float:
+    def add(self, loss: Any, terms: Terms) -> Any:
         """Adds a micro-batch, and returns the weight for its backward pass."""
-        self._last = loss
+        self._losses.append(loss.clone() if isinstance(loss, Tensor) else loss)  # it may view a parameter
         self._parts.append(terms)
-        if terms.weight == 0:
+        if not (expected := terms.size or terms.weight):
             return 0.0
-        self._predicted = self._predicted or terms.weight * self._samples / terms.samples
-        self._sum += terms.weight * loss
+        self._predicted = self._predicted or expected * self.samples / terms.samples
         return terms.weight / self._predicted
+
+    @property
+    def _is_on_device(self) -> bool:
+        return all(one.size for one in self._parts)
+
+    def _known(self) -> list[Terms]:
+        """Returns the parts with numbers as their weights, which may wait for a device."""
+        if any(one.size for one in self._parts):
+            self._parts = [
+                Terms(one.samples, int(one.weight), int(one.weight)) if one.size else one for one in download(self._parts)
+            ]
+        return self._parts
 
     @property
     def _terms(self) -> float:
         """Σ d_k. A sum without targets counts if the other micro-batches divide theirs by the size."""
-        per_sample = next((one.weight / one.samples for one in self._parts if one.divisor == "size"), 0)
-        return sum(per_sample * one.samples if one.divisor == "unknown" else one.weight for one in self._parts)
+        parts = self._known()
+        per_sample = next((one.weight / one.samples for one in parts if one.divisor == "size"), 0)
+        return sum(per_sample * one.samples if one.divisor == "unknown" else one.weight for one in parts)
 
     @property
     def is_exact(self) -> bool:
         """False if the weights are known not to fit the cross-entropy, or had to be guessed."""
-        if {one.divisor for one in self._parts} == {"", "unknown"}:
+        if self._is_on_device:
+            return True
+        if {one.divisor for one in self._known()} == {"", "unknown"}:
             return False
         ratios = [one.exact / one.weight for one in self._parts if one.weight > 0]
         return all(map(math.isnan, ratios)) or all(math.isclose(one, ratios[0], rel_tol=1e-6) for one in ratios)
 
     @property
-    def loss(self) -> float:
-        return self._sum / self._terms if self._terms else self._last
-
-    @property
-    def correction(self) -> float:
-        """The factor that turns the accumulated gradient into that of `loss`."""
+    def correction(self) -> Any:
+        """The factor that turns the accumulated gradient into that of the mean loss."""
+        if self._is_on_device:
+            total = torch.stack([one.weight for one in self._parts]).sum().clamp(min=1)
+            return total.new_full((), self._predicted, dtype=torch.float32) / total
         return self._predicted / self._terms if self._terms else 1.0
+
+    def __float__(self) -> float:
+        total = 0.0
+        for terms, loss in zip(self._known(), self._losses):
+            total += terms.weight * float(loss) if terms.weight != 0 else 0.0
+        return total / self._terms if self._terms else float(self._losses[-1])

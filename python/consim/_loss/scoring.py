@@ -22,6 +22,7 @@ from consim._loss.criteria import (
     THRESHOLDS,
     Criterion,
     Observer,
+    are_equal,
     influences,
     is_close,
     main_head,
@@ -29,7 +30,10 @@ from consim._loss.criteria import (
     outweighs_other_tasks,
 )
 from consim._loss.objectives import Objective
+from consim._torch import out_of_memory
+from consim._torch.guesses import holds
 from consim._torch.nested import cloned, each, tensors_in
+from consim._torch.transfers import numbers
 
 NO_ACCURACY = (
     "accuracy is NaN, since the loss doesn't show which logits predict which labels; it is measured for one class per "
@@ -48,6 +52,21 @@ class Score(NamedTuple):
     among_5: float
     targets: int
     log_loss: float
+
+
+class Sums(NamedTuple):
+    """The parts of a Score, as numbers or as scalar tensors that may still be on a device. None stands for NaN."""
+
+    mean_loss: Any
+    weight: Any
+    targets: Any
+    correct: Any = None
+    among_5: Any = None
+    log_loss: Any = None
+
+    def score(self) -> Score:
+        loss, weight, targets, correct, among_5, log_loss = (math.nan if one is None else one for one in numbers(*self))
+        return Score(weight * loss if weight > 0 else 0.0, weight, correct, among_5, targets, log_loss)
 
 
 class Forward(NamedTuple):
@@ -96,12 +115,12 @@ class Scorer:
         def step() -> Any:
             return self._loss(self._objective.outputs(cloned(found.inputs)), found.targets)
 
-        with contextlib.suppress(RuntimeError):  # it calls autograd itself
+        with out_of_memory.suppress_others(RuntimeError):  # it calls autograd itself
             if self._is_step and is_close(step(), found.loss):
                 return step
         return functools.partial(self._loss, found.outputs, found.targets)
 
-    def score(self, samples: int, found: Forward) -> Score:
+    def score(self, samples: int, found: Forward) -> Sums:
         """Scores what `forward` has found."""
         inputs, targets, outputs, loss, criteria, weight = found
         heads = of_targets(criteria, loss, targets)
@@ -110,18 +129,18 @@ class Scorer:
             answers = self._answers(main, found, targets)
         else:
             answers = None if heads else self._probe_outputs(outputs, targets)
-        count = samples if answers is None else int(answers.counted.sum())
+        count = samples if answers is None else answers.counted.sum()
         if weight is None:
             weight = heads[0].denominator(loss, samples, count) if heads else count
-        total = weight * float(loss.detach()) if weight > 0 else 0.0
+        loss = loss.detach().clone()  # it may view a buffer, which the next batch loads again
         if answers is None:
-            return Score(total, weight, math.nan, math.nan, count, math.nan)
+            return Sums(loss, weight, count)
         is_binary = main is not None and main.function in THRESHOLDS
         if self._is_step:  # the input is the largest tensor with a row for each sample
             rows = (one for one in tensors_in(targets) if one.shape[:1] == (samples,))
             inputs, targets = max(rows, key=lambda one: (one.numel(), not one.is_floating_point()), default=None), None
-        log_loss = math.nan if is_binary else _log_loss(answers, inputs, targets, samples)
-        return Score(total, weight, *_hits(answers), count, log_loss)
+        log_loss = None if is_binary else _log_loss(answers, inputs, targets, samples)
+        return Sums(loss, weight, count, *_hits(answers), log_loss)
 
     def _main(self, heads: list[Criterion], found: Forward) -> Criterion | None:
         """A step may derive the labels of its main task, and take those of an auxiliary task from the batch."""
@@ -155,15 +174,18 @@ class Scorer:
         if first is None or second is None:
             return None
         mask = (first[place] != 0).reshape(answers.counted.shape)
-        is_fixed = torch.equal(first[place] != 0, second[place] != 0)
+        is_fixed = are_equal(first[place] != 0, second[place] != 0)
         return answers._replace(counted=answers.counted & mask) if is_fixed else answers
 
     def _without_margin(self, answers: _Answers, main: Criterion, found: Forward, targets: Any) -> _Answers | None:
         """Returns the logits without the margin that ArcFace or CosFace subtracts from the true class."""
         scores, labels, counted = answers
-        if not (isinstance(targets, Tensor) and scores.dim() == 2 and targets.shape == labels.shape and counted.all()):
+        if not (isinstance(targets, Tensor) and scores.dim() == 2 and targets.shape == labels.shape):
             return answers
-        with contextlib.suppress(Exception):  # the loss doesn't compute the logits, or rejects these labels
+        if not holds("all counted", counted.all()):
+            return answers
+        labels = _in_range(labels, scores)
+        with out_of_memory.suppress_others(Exception):  # the loss doesn't compute the logits, or rejects these labels
             with Observer() as observer:
                 self._loss(found.outputs, (targets + 1) % scores.shape[1])
             plain = observer.criteria[found.criteria.index(main)].scores.gather(1, labels[:, None])
@@ -187,12 +209,13 @@ class Scorer:
         try:
             with torch.enable_grad():
                 (gradient,) = torch.autograd.grad(loss_at(uniform), uniform)
-            is_empty = not (gradient.abs() > 0).any() and _has_no_targets(loss_at, scores)
-        except Exception:  # the loss doesn't depend on these scores, or rejects them
+            is_empty = not holds("has gradient", (gradient.abs() > 0).any()) and _has_no_targets(loss_at, scores)
+        except Exception as error:  # the loss doesn't depend on these scores, or rejects them
+            out_of_memory.check(error)
             return None
         for axis, labels in candidates:
             counted = gradient.amax(axis) > gradient.amin(axis)
-            is_along_labels = counted.any() and torch.equal(gradient.argmin(axis)[counted], labels[counted])
+            is_along_labels = holds("along labels", counted.any() & _all(gradient.argmin(axis) == labels, counted))
             if is_empty or (is_along_labels and _compete(scores, gradient, axis, counted)):
                 return _Answers(scores.movedim(axis, 1), labels, counted)
         return None
@@ -219,10 +242,19 @@ def _compete(scores: Tensor, gradient: Tensor, axis: int, counted: Tensor) -> bo
     """Whether the label's score rises at the others' expense: the loss lowers them, or the model normalizes them.
 
     Otherwise the label only selects an output for a regression, as the action does in Q-learning."""
-    if bool((gradient.amax(axis)[counted] > 0).all()):
+    if holds("lowers others", _all(gradient.amax(axis) > 0, counted)):
         return True
     totals = scores.float().sum(axis), scores.float().exp().sum(axis)  # of probabilities, and of their logarithms
-    return any(bool(((total[counted] - 1).abs() < 0.02).all()) for total in totals)  # bfloat16 has 8 bits
+    return any(holds("normalized", _all((one - 1).abs() < 0.02, counted)) for one in totals)  # bfloat16 has 8 bits
+
+
+def _all(conditions: Tensor, counted: Tensor) -> Tensor:
+    return (conditions | ~counted).all()
+
+
+def _in_range(labels: Tensor, scores: Tensor) -> Tensor:
+    """Keeps a wrong guess (guesses.py) from indexing out of range. Valid labels stay as they are."""
+    return labels.clamp(0, scores.shape[1] - 1)
 
 
 def weight_of(found: Forward, samples: int) -> int:
@@ -258,12 +290,12 @@ def _alignments(scores: Tensor, targets: Any) -> Iterator[tuple[int, Tensor]]:
     given = next(tensors_in(targets), None)
     if given is None or scores.dim() < 2 or given.is_complex():
         return
-    is_integral = not given.is_floating_point() or bool((given == given.round()).all())
+    is_integral = not given.is_floating_point() or holds("integral", (given == given.round()).all())
     for axis in dict.fromkeys([scores.dim() - 1, 1]):
         shape = scores.shape[:axis] + scores.shape[axis + 1 :]
         if scores.shape[axis] < 2:
             continue
-        if given.shape == scores.shape and bool((given >= 0).all() and ((given.sum(axis) - 1).abs() < 1e-3).all()):
+        if given.shape == scores.shape and _are_probabilities(given, axis):
             yield axis, given.float().argmax(axis)
         elif is_integral and given.numel() == math.prod(shape):
             labels = given.reshape(shape).long()
@@ -272,6 +304,12 @@ def _alignments(scores: Tensor, targets: Any) -> Iterator[tuple[int, Tensor]]:
                 yield axis, labels.roll(-1, 1)  # the next token
         elif is_integral and given.dim() == 2 and given[:, 1:].shape == shape:
             yield axis, given[:, 1:].long()
+
+
+def _are_probabilities(values: Tensor, axis: int) -> bool:
+    if values.numel() == 0 or not holds("not negative", values.min() >= 0):
+        return False
+    return holds("sums to 1", ((values.sum(axis) - 1).abs() < 1e-3).all())
 
 
 def _candidates(outputs: Any) -> Iterator[Tensor]:
@@ -285,26 +323,29 @@ def _replaced(outputs: Any, old: Tensor, new: Tensor) -> Any:
     return each(outputs, lambda tensor: new if tensor is old else tensor)
 
 
-def _hits(answers: _Answers) -> tuple[float, float]:
+def _hits(answers: _Answers) -> tuple[Tensor, Tensor | None]:
     """The top-1 and top-5 counts."""
     scores, labels, counted = answers
-    correct = float(((scores.argmax(1) == labels) & counted).sum())
+    correct = ((scores.argmax(1) == labels) & counted).sum()
     if scores.shape[1] <= 5:
-        return correct, math.nan
-    return correct, float(((scores.topk(5, 1).indices == labels.unsqueeze(1)).any(1) & counted).sum())
+        return correct, None
+    return correct, ((scores.topk(5, 1).indices == labels.unsqueeze(1)).any(1) & counted).sum()
 
 
-def _log_loss(answers: _Answers, inputs: Any, targets: Any, samples: int) -> float:
-    """The summed negative log-likelihood if the model maps tokens to tokens; else NaN."""
+def _log_loss(answers: _Answers, inputs: Any, targets: Any, samples: int) -> Tensor | None:
+    """The summed negative log-likelihood if the model maps tokens to tokens."""
     first, given = next(tensors_in(inputs), None), next(tensors_in(targets), None)
     is_sequence = answers.labels.numel() > samples or (given is not None and given.dim() == 2 and given.shape[1] > 1)
     if first is None or first.is_floating_point() or first.dtype == torch.uint8 or not is_sequence:
-        return math.nan
+        return None
     scores = answers.scores.float()
-    if scores.numel() > 0 and float(scores.min()) >= 0 and bool(((scores.sum(1) - 1).abs() < 1e-3).all()):
-        scores = scores.log()  # probabilities
-    return float(F.cross_entropy(scores, answers.labels.masked_fill(~answers.counted, -100), reduction="sum"))
+    if _are_probabilities(scores, 1):
+        scores = scores.log()
+    labels = _in_range(answers.labels, scores).masked_fill(~answers.counted, -100)
+    if scores.device.type == "cpu":
+        return F.cross_entropy(scores, labels, reduction="sum")
+    return F.cross_entropy(scores, labels, reduction="none").sum()  # CUDA's own sum over tokens isn't deterministic
 
 
 def _is_binary(tensor: Tensor) -> bool:
-    return bool(((tensor == 0) | (tensor == 1)).all())
+    return holds("binary", ((tensor == 0) | (tensor == 1)).all())

@@ -81,12 +81,14 @@ def _shared_copy(value: Any) -> Any:
 
     if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided or value.is_meta:
         return _copy(value)
-    known = _copies.get(id(value))
-    if known is None or (known.device, known.dtype) != (value.device, value.dtype) or not torch.equal(known, value):
-        known = _copies[id(value)] = _copy(value)
+    known, now = _copies.get(id(value)), value.detach().cpu()
+    if known is None or known.dtype != now.dtype or not torch.equal(known, now):
+        known = _copies[id(value)] = now.clone() if now.device == value.device else now
     return known
 
 
 def _copy(value: Any) -> Any:
-    """A state dict may also hold the objects of `get_extra_state()`."""
-    return value.detach().clone() if hasattr(value, "detach") else value
+    """Copies a tensor to the host. A state dict may also hold the objects of `get_extra_state()`."""
+    if not hasattr(value, "detach"):
+        return value
+    return value.detach().clone() if value.device.type in ("cpu", "meta") else value.detach().cpu()

@@ -18,6 +18,7 @@ from consim import _engine
 from consim._output import _notes, metric_names
 
 Receiver = Callable[[Any, Any], None]  # of a name and its value
+Parts = dict[str, list[tuple[list[Any], Any]]]  # by name: the values and the weight of each micro-batch
 
 _KEYS = ("loss", "logits", "targets", "denominator")  # of a step's dict, with a meaning of their own
 _UNRECORDED = "the value {} isn't recorded, since {}"
@@ -58,7 +59,7 @@ class Values:
         self._names, self._note = names, note
         self.reported: dict[str, list[Any]] = {}  # in the current micro-batch
         self._of_forward: set[str] = set()
-        self._parts: dict[str, list[tuple[float, float]]] = {}  # the value and the weight of each micro-batch
+        self._parts: Parts = {}
 
     def __call__(self, name: Any, value: Any) -> None:
         self._names.seen.add((str(name), "training"))
@@ -72,21 +73,30 @@ class Values:
         """Ignores the names so far during the backward pass, in which activation checkpointing repeats them."""
         self._of_forward = set(self.reported)
 
-    def end_micro_batch(self, weight: float) -> None:
+    def end_micro_batch(self, weight: Any) -> None:
         for name, values in self.reported.items():
-            self._parts.setdefault(name, []).append((sum(map(float, values)) / len(values), weight))
+            self._parts.setdefault(name, []).append((values, weight))
         self.reported, self._of_forward = {}, set()
 
-    def means(self) -> dict[str, float]:
-        """Weights the micro-batches like their losses, so that the terms of a loss still add up to it."""
+    def parts(self) -> Parts:
+        """Ends the step. Values and weights may be tensors on a device."""
         self.end_micro_batch(1)
-        means = {}
-        for name, parts in self._parts.items():
-            counted = [part for part in parts if part[1] > 0] or [(value, 1) for value, _ in parts]
-            mean = sum(value * weight for value, weight in counted) / sum(weight for _, weight in counted)
-            is_constant = len({value for value, _ in counted}) == 1  # it then stays exact
-            means[name] = counted[0][0] if is_constant else mean
-        return means
+        return self._parts
+
+    def means(self) -> dict[str, float]:
+        return means_of(self.parts())
+
+
+def means_of(reported: Parts) -> dict[str, float]:
+    """Weights the micro-batches like their losses, so that the terms of a loss still add up to it."""
+    means = {}
+    for name, given in reported.items():
+        parts = [(sum(map(float, values)) / len(values), float(weight)) for values, weight in given]
+        counted = [part for part in parts if part[1] > 0] or [(value, 1) for value, _ in parts]
+        mean = sum(value * weight for value, weight in counted) / sum(weight for _, weight in counted)
+        is_constant = len({value for value, _ in counted}) == 1  # it then stays exact
+        means[name] = counted[0][0] if is_constant else mean
+    return means
 
 
 @contextlib.contextmanager

@@ -30,7 +30,8 @@ from consim._state.snapshot import Containers, are_same, is_dense, write
 from consim._task.task import Task
 from consim._torch import seeded_model, torch_state
 from consim._torch.compat import autocast_type, eager
-from consim._torch.nested import as_containers, cloned, tensors_in, to_device
+from consim._torch.nested import as_containers, cloned, tensors_in
+from consim._torch.transfers import to_device
 from consim._updates.recipe import Recipe
 
 _MAX_SAMPLES, _MAX_ELEMENTS = 256, 1 << 21  # limits on what is read from a Dataset

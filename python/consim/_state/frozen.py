@@ -2,7 +2,8 @@
 
 A replica leases them for each call. If the call writes to one, the replica gets its own copy, and the lease is reset.
 On Linux, a lease is a private mapping of one in-memory file, and the page table shows what was written. On a GPU, it is
-a copy, and checksums show that."""
+a copy, and checksums show that. Weights that are already on the GPU are lent by the caller instead, and a copy on the
+host resets them."""
 
 from __future__ import annotations
 
@@ -21,6 +22,7 @@ from torch import Tensor, nn
 from consim import _engine
 from consim._state.snapshot import is_dense
 from consim._torch import compat
+from consim._torch.guesses import holds
 
 _MIN_BYTES = 1 << 16  # smaller tensors are copied
 
@@ -29,13 +31,16 @@ class FrozenWeights:
     """Shares those of `tensors` that are large, and whose memory overlaps with none of `others`.
 
     Attributes:
-        given: The caller's tensors that are shared, by name.
+        given: The values of the shared tensors, by name.
+        lends: Whether a lease uses the caller's memory, which no other run may use meanwhile.
     """
 
     def __init__(self, tensors: Mapping[str, Tensor], others: Iterable[Tensor], device: torch.device) -> None:
         large = _apart_from({name: one for name, one in tensors.items() if _can_be_shared(one)}, others)
         self.given = {name: one.detach() for name, one in large.items()}
-        self._device, self._file = device, -1
+        self._lent = {name: one.data for name, one in large.items() if device.type != "cpu" and one.device == device}
+        self.given.update({name: one.cpu() for name, one in self._lent.items()})
+        self._device, self._file, self.lends = device, -1, bool(self._lent)
         self._free: list[_Copied | _Mapped] = []
         if self.given and device.type == "cpu" and _can_see_writes():
             self._file = os.memfd_create("consim-frozen-weights")
@@ -51,7 +56,8 @@ class FrozenWeights:
         try:
             lease = self._free.pop()
         except IndexError:
-            lease = _Copied(self.given, self._device) if self._file < 0 else _Mapped(self.given, self._file)
+            lent, self._lent = self._lent, {}  # to the first lease only
+            lease = _Copied(self.given, self._device, lent) if self._file < 0 else _Mapped(self.given, self._file)
         for name, user in users.items():
             user.data = lease.tensors[name]
         try:
@@ -72,6 +78,18 @@ class FrozenWeights:
                 f"model: a step writes to {name} through a view from an earlier step, when nodes still shared that "
                 "frozen tensor; take the view again in each step"
             )
+
+    def reset(self) -> None:
+        """Undoes the writes that a wrong guess (guesses.py) has let pass."""
+        for lease in self._free:
+            for name in lease.written():
+                lease.reset(name)
+
+    def return_changed(self) -> None:
+        """Stops using the lent tensors that the caller has changed since the last lease."""
+        for lease in self._free if self.lends else ():
+            for name in lease.written():
+                lease.tensors[name] = self.given[name].to(self._device, copy=True)
 
 
 class _Mapped:
@@ -94,24 +112,26 @@ class _Mapped:
 
 
 class _Copied:
-    def __init__(self, given: Mapping[str, Tensor], device: torch.device) -> None:
+    def __init__(self, given: Mapping[str, Tensor], device: torch.device, lent: Mapping[str, Tensor]) -> None:
         self._given = given
-        self.tensors = {name: one.to(device, copy=True) for name, one in given.items()}
+        self.tensors = {name: lent[name] if name in lent else one.to(device, copy=True) for name, one in given.items()}
         self._initial = self._checksums()
 
     def written(self) -> list[str]:
-        return [name for name, old, new in zip(self.tensors, self._initial, self._checksums()) if old != new]
+        if not self.tensors or holds("frozen weights", (is_same := self._checksums() == self._initial).all()):
+            return []
+        return [name for name, same in zip(self.tensors, is_same.all(1).tolist()) if not same]
 
     def reset(self, name: str) -> None:
         self.tensors[name].copy_(self._given[name])
 
-    def _checksums(self) -> list[list[int]]:
+    def _checksums(self) -> Tensor:
         """Sums the bits in each of 61 segments and in the rest, so that moved values count too."""
         sums = []
         for words in (one.view(-1).view(torch.int32) for one in self.tensors.values()):
             whole = len(words) // 61 * 61
             sums += [words[:whole].view(61, -1).sum(1, dtype=torch.int32), words[-61:]]
-        return torch.cat(sums).view(len(self.tensors), -1).cpu().tolist() if sums else []
+        return torch.cat(sums).view(len(self.tensors), -1) if sums else torch.zeros(0)
 
 
 def _written_pages(pages: mmap.mmap) -> numpy.ndarray:

@@ -10,7 +10,7 @@ import itertools
 import math
 import numbers
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy
 import torch
@@ -19,6 +19,7 @@ from torch import Tensor, nn
 from consim._output.state_dicts import ATTRIBUTE, WIDE
 from consim._state.reach import WHOLE, Reach, Slot
 from consim._state.snapshot import Change, is_dense, write
+from consim._torch.guesses import holds
 from consim._torch.nested import tensors_in
 
 _EXACT = 2**24  # float32 holds all integers up to here
@@ -97,6 +98,11 @@ def _largest(values: Any) -> float:
     if math.prod(values.shape) == 1:
         return abs(values.item())
     return float(abs(values).max()) if math.prod(values.shape) > 0 else 0
+
+
+def _are_exact(integers: list[Tensor]) -> bool:
+    """Whether float32 holds all values of these tensors on a device."""
+    return holds("exact counters", (torch.cat([one.reshape(-1) for one in integers]).abs() < _EXACT).all())
 
 
 @dataclasses.dataclass(frozen=True)
@@ -226,6 +232,23 @@ class _Entry:
         self.slot.set(value)
 
 
+class Reading(NamedTuple):
+    """A row whose buffers may still be on a device."""
+
+    others: numpy.ndarray
+    buffers: Tensor | None
+    columns: list[slice]  # of each buffer in the row
+
+    def row(self) -> numpy.ndarray:
+        row = self.others
+        values = row if self.buffers is None else self.buffers.cpu().numpy()
+        if len(values) == len(row):
+            return numpy.asarray(values)
+        for part in self.columns:
+            row[part], values = values[: part.stop - part.start], values[part.stop - part.start :]
+        return row
+
+
 class NodeState:
     """Moves values between a row and a model. float32 buffers travel together, in one transfer."""
 
@@ -253,8 +276,12 @@ class NodeState:
     def exact_names(self) -> set[str]:
         """The buffers whose values the row holds without rounding."""
         buffers = ((name, one) for name, entry in self.entries.items() if (one := entry.buffer()) is not None)
-        buffers = ((name, one) for name, one in buffers if not self._is_view(one))
-        return {name for name, one in buffers if one.dtype not in (torch.int32, torch.int64) or _largest(one) < _EXACT}
+        found = {name: one for name, one in buffers if not self._is_view(one)}
+        integers = {name: one for name, one in found.items() if one.dtype in (torch.int32, torch.int64)}
+        on_device = [one for one in integers.values() if one.device.type != "cpu"]
+        if not integers or (len(on_device) == len(integers) and _are_exact(on_device)):
+            return set(found)
+        return found.keys() - {name for name, one in integers.items() if _largest(one) >= _EXACT}
 
     def holds(self, name: str) -> bool:
         """Whether it is a float32 buffer that still has its form, even if a step has assigned a new tensor."""
@@ -279,15 +306,17 @@ class NodeState:
         containers = ((entry, entry.slot.container) for entry in self.entries.values())
         return [entry.whole for entry, one in containers if one.is_registry and one.name in modules]
 
-    def load(self, row: numpy.ndarray, is_first: bool, is_own: bool) -> None:
+    def load(self, row: numpy.ndarray, is_first: bool, is_own: bool, on_device: Callable[[Any], Tensor]) -> None:
         """Loads the entries that still have their form. A copy of a node takes its plain attributes only at first."""
         if not self.entries:
             return
-        flat, own = torch.from_numpy(row).to(self._device), row.copy()
-        for entry in self.entries.values():
+        flat, own = on_device(row), row.copy()
+        for name, entry in self.entries.items():
             if self._is_view(entry.slot.get()):
                 continue
-            if (one := entry.buffer()) is not None and one.dtype == torch.float32:
+            if (one := entry.buffer()) is None:
+                one = self._assigned(name)
+            if one is not None and one.dtype == torch.float32:
                 write(one, flat[entry.whole].view(one.shape))
             elif (
                 one is not None and one.dim() == 0 and one.dtype == torch.int64 and abs(row[entry.whole.start]) < _EXACT
@@ -300,15 +329,25 @@ class NodeState:
 
     def current(self, before: numpy.ndarray) -> numpy.ndarray:
         """Returns a new row with the model's values. One that has lost its form remains as `before`."""
-        row, together = before.copy(), {}
-        for entry in self.entries.values():
-            if (one := entry.buffer()) is not None and one.device.type == self._device.type:
-                together[entry] = one.detach().reshape(-1).float()
+        return self.read(before).row()
+
+    def read(self, before: numpy.ndarray) -> Reading:
+        """Starts `current`, without waiting for the buffers on a device."""
+        row, together, columns = before.copy(), [], []
+        for name, entry in self.entries.items():
+            if (one := entry.buffer()) is None:
+                one = self._assigned(name)
+            if one is not None and one.device.type == self._device.type:
+                together.append(one.detach().reshape(-1).float())
+                columns.append(entry.whole)
             else:
                 entry.store(row)
-        values = torch.cat(list(together.values())).cpu().numpy() if together else row
-        if len(values) == len(row):
-            return numpy.asarray(values)
-        for entry, part in together.items():
-            row[entry.whole], values = values[: len(part)], values[len(part) :]
-        return row
+        return Reading(row, torch.cat(together) if together else None, columns)
+
+    def _assigned(self, name: str) -> Any:
+        """On a device, returns the tensor that a step has assigned to a float32 buffer, unless it is a view."""
+        if self._device.type == "cpu":
+            return None
+        one = self.entries[name].slot.get()
+        is_own = isinstance(one, Tensor) and one.dtype == torch.float32 and one._base is None
+        return one if is_own and one.device.type == self._device.type and self.holds(name) else None

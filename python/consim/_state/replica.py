@@ -21,7 +21,7 @@ from consim._state.loan import Loan
 from consim._state.node_state import NodeState, row_slots
 from consim._state.parameters import Parameters
 from consim._state.snapshot import Change, Snapshot
-from consim._torch.nested import tensor_of
+from consim._torch.transfers import LastUpload
 from consim.context import Context, Params
 
 
@@ -68,6 +68,9 @@ class Common:
     initial: dict[str, Tensor] = dataclasses.field(default_factory=dict)  # the untrained tensors, by name
     spare_rows: list[Tensor] = dataclasses.field(default_factory=list)
     rounds: _engine.Rounds | None = None  # those of the run whose nodes have started
+
+    def __post_init__(self) -> None:
+        self.last_parameters, self.last_state = LastUpload(self.device), LastUpload(self.device)
 
 
 class Replica:
@@ -119,12 +122,12 @@ class Replica:
     def loaded(self, rows: Rows) -> Iterator[None]:
         """Makes it active, with these parameters and buffers."""
         with self.active():
-            self.parameters.allocated().copy_(tensor_of(rows.parameters))
+            self.parameters.allocated().copy_(self._common.last_parameters.of(rows.parameters))
             self.load_state(rows.state, rows.choice.is_own)
             yield
 
     def load_state(self, row: numpy.ndarray, is_own: bool = False) -> None:
-        self.state.load(row, not self.was_loaded, is_own)
+        self.state.load(row, not self.was_loaded, is_own, self._common.last_state.of)
         self.was_loaded = True
 
     def changes(self, thorough: bool = True) -> list[Change]:
@@ -160,6 +163,10 @@ class Replica:
             is_same = not self.changes(thorough)
         self._is_unchanged = is_same and (thorough or not self.inside.opaque)
         return is_same
+
+    def check_again(self) -> None:
+        """Makes `is_unchanged` forget its last answer."""
+        self._is_unchanged = False
 
 
 _NOTHING: contextlib.AbstractContextManager[Any] = contextlib.nullcontext()

@@ -87,8 +87,9 @@ class Replicas:
             except Exception:  # such as for a lock
                 findings.needs_original = True
             self.is_borrowed = findings.needs_original
-            if self.is_borrowed:
+            if self.is_borrowed or frozen.lends:
                 borrowing.enter_context(lock_of(model))
+            if self.is_borrowed:
                 borrowing.enter_context(loan.restored(inside))
             self._prepare_base()
             self.first = self.make()
@@ -159,12 +160,18 @@ class Replicas:
         if reset():
             self._spare[threading.get_ident()] = mine
 
+    def discard_temporaries(self) -> None:
+        """Drops what temporary replicas may have changed unnoticed."""
+        self._spare.clear()
+        self.common.frozen.reset()
+
     @contextlib.contextmanager
     def watching_callers_model(self) -> Iterator[None]:
         """Warns if a callback sets an attribute of the model that the caller has passed."""
         with self.common.turn:
             before = self._contents if self.is_borrowed else self._callers
             yield
+            self.common.frozen.return_changed()
             for name in [one.name for one in before.changes() if one.slot.key != "training"][:1]:
                 self.findings.note(
                     f"callbacks: a callback changes {name} in the model that you passed, which has no effect on the "
@@ -186,11 +193,15 @@ class Replicas:
     def close(self) -> None:
         self._spare.clear()
         self.common.spare_rows.clear()
+        self.common.last_parameters.clear()
         self._borrowing.close()
 
     def _prepare_base(self) -> None:
         """Replicas are made from the base, which no step and no callback changes."""
         (model, loss), device = self._base, self.common.device
+        if self.is_borrowed and device.type == "cuda":  # otherwise the frozen weights would be uploaded twice
+            with self.common.frozen.leased({name: self._inside.named_tensors[name][1] for name in self.common.frozen.given}):
+                pass
         for module in (model, reach.loss_module(loss)):
             if module is not None:
                 _move(module, device)
@@ -241,6 +252,7 @@ def _views(inside: reach.Reach, trained: dict[str, Tensor]) -> set[str]:
 
 
 def _frozen(model: nn.Module, inside: reach.Reach, trained: Any, findings: Findings, device: Any) -> FrozenWeights:
+    device = torch.empty(0, device=device).device  # with its index
     own = {*trained, *findings.viewed, *(slot.name for slot, _ in row_slots(model, inside, findings.in_row, trained))}
     moved = {id(one) for name in ("", LOSS) if name in inside.modules for one in inside.modules[name].modules()}
     constants = {

@@ -23,6 +23,7 @@ from torch import Tensor
 
 from consim._state.reach import MAX_ITEMS, MISSING, WHOLE, Container, Places, Reach, Slot
 from consim._torch import compat
+from consim._torch.guesses import holds
 
 _QUICK_BYTES = 1 << 14  # only a thorough comparison pickles larger objects, such as a tokenizer
 
@@ -179,7 +180,7 @@ def same_bits(one: Tensor, other: Tensor) -> bool:
     if one.numel() == 0:
         return True
     first, second = (tensor.resolve_conj().contiguous().view(-1).view(torch.uint8) for tensor in (one, other))
-    return torch.equal(first, second.to(first.device))
+    return first.shape == second.shape and holds("same bits", (first == second.to(first.device)).all())
 
 
 def are_same(one: Tensor, other: Tensor) -> bool:

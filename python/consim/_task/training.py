@@ -278,7 +278,8 @@ class Training:
         call = batching.for_nodes(worker, nodes) if batching else None
         backend = Backend(worker, Host(*host), self._holds_rows, call, self._reserved)
         if self.optimizer:
-            self.optimizer.wait_for_buffers = backend.results.synchronize
+            self.optimizer.wait_for_buffers = backend.gradients.wait_for_buffers
+            self.optimizer.store_buffers = backend.gradients.store_buffers
         return backend
 
     def make_worker(self) -> Worker | processes.ProcessWorker:

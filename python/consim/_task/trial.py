@@ -18,7 +18,7 @@ from consim._state.findings import RepeatTrial
 from consim._state.loan import iterator_error
 from consim._state.node_state import Form, forms_for_row
 from consim._state.replica import Replica, Rows
-from consim._torch import torch_state
+from consim._torch import out_of_memory, torch_state
 from consim._torch.nested import as_containers, tensors_in
 from consim._updates.optimizers import Optimizer
 
@@ -150,6 +150,7 @@ def check_single_samples(training: Setup, rounds: _engine.Rounds, batch_size: in
     try:
         Worker(training).trial_step(training.replicas.initial_rows(), 1, read_batch(training, 1))
     except (ValueError, RuntimeError, IndexError) as error:
+        out_of_memory.check(error)
         size = rounds.samples[client]
         advice = (
             "set algorithm.drop_last = true" if size > 1 else "algorithm.drop_last keeps it, so give it more samples"

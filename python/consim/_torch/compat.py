@@ -21,8 +21,6 @@ from torch.utils.hooks import RemovableHandle
 
 VERSION = tuple(map(int, torch.__version__.split(".")[:2]))
 HAS_GRADIENT_HOOKS = hasattr(Tensor, "register_post_accumulate_grad_hook")
-# No fallback may catch this, or results would depend on the free memory.
-OutOfMemory: type[Exception] = getattr(torch, "OutOfMemoryError", MemoryError)
 
 DispatchMode = _python_dispatch.TorchDispatchMode
 Operator = torch._ops.OpOverload

@@ -60,15 +60,6 @@ def cloned(value: Any) -> Any:
     return each(value, Tensor.clone, deep_copy)
 
 
-def to_device(value: Any, device: torch.device) -> Any:
-    """Moves tensors to a device, and other objects with their own `to` method."""
-
-    def move(one: Any) -> Any:
-        return copy.copy(one).to(device) if device.type != "cpu" and hasattr(one, "to") else one
-
-    return each(value, lambda tensor: tensor.to(device), move)
-
-
 def as_containers(value: Any) -> Any:
     """Copies the containers but not the tensors, and converts other objects, such as graphs, to dicts."""
 

@@ -8,14 +8,17 @@ import multiprocessing
 import os
 import random
 import re
+import sys
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 from consim import _engine
-from consim._torch import forks
+from consim._torch import forks, gpu_seeds
 
 Result = TypeVar("Result")
+
+_CUBLAS = "CUBLAS_WORKSPACE_CONFIG"  # without this variable, cuBLAS may not be deterministic
 
 
 class _GeneratorLock:
@@ -89,6 +92,9 @@ def seed_all(seed: int, device: Any, generators: Sequence[Any]) -> None:
 
     if device is None or device.type == "cpu":
         torch.default_generator.manual_seed(seed)
+    elif device.type == "cuda" and torch.cuda.is_initialized():  # torch.manual_seed takes a traceback for other backends
+        for generator in (torch.default_generator, *torch.cuda.default_generators):
+            generator.manual_seed(seed)
     else:
         torch.manual_seed(seed)
     random.seed(seed)
@@ -214,11 +220,17 @@ def _exact(on_gpu: bool) -> Iterator[None]:
     import torch
 
     before = torch.are_deterministic_algorithms_enabled(), torch.is_deterministic_algorithms_warn_only_enabled()
-    os.environ.setdefault("CUBLAS_WORKSPACE_CONFIG", ":4096:8")  # without it cuBLAS may vary
     with contextlib.ExitStack() as restoring:
+        if on_gpu and _CUBLAS not in os.environ:
+            restoring.callback(os.environ.pop, _CUBLAS, None)
+            os.environ[_CUBLAS] = ":4096:8"
+        if hasattr(compiler := sys.modules.get("torch._inductor.config"), "deterministic"):  # the next call sets it too
+            restoring.callback(setattr, compiler, "deterministic", compiler.deterministic)  # type: ignore[union-attr]
         restoring.callback(torch.use_deterministic_algorithms, before[0], warn_only=before[1])
         is_strict = before[0] and not before[1]
         torch.use_deterministic_algorithms(True, warn_only=not is_strict)
+        if hasattr(torch.utils, "deterministic"):  # a debugging aid, which costs a kernel for each new tensor
+            _set(restoring, torch.utils.deterministic, "fill_uninitialized_memory", False)
         for kernel in () if is_strict or not on_gpu else ("flash", "mem_efficient", "cudnn"):
             # These kernels of attention are deterministic only in the strict mode.
             if enable := getattr(torch.backends.cuda, f"enable_{kernel}_sdp", None):
@@ -230,7 +242,6 @@ def _exact(on_gpu: bool) -> Iterator[None]:
         if on_gpu:
             _set_matmul_tf32(restoring, False)
             torch.cuda.init()
-            restoring.callback(torch.cuda.set_rng_state_all, torch.cuda.get_rng_state_all())
         yield
 
 
@@ -352,7 +363,8 @@ class _State:
         import numpy
         import torch
 
-        on_gpus = torch.cuda.get_rng_state_all() if torch.cuda.is_initialized() else None
+        on_gpus = contextlib.ExitStack()
+        on_gpus.enter_context(gpu_seeds.kept())
         return torch.get_num_threads(), torch.get_rng_state(), on_gpus, random.getstate(), numpy.random.get_state()
 
     def _restore(self, threads: int, state: Any, on_gpus: Any, of_python: Any, of_numpy: Any) -> None:
@@ -361,8 +373,7 @@ class _State:
 
         torch.set_num_threads(threads)
         torch.set_rng_state(state)
-        if on_gpus is not None:
-            torch.cuda.set_rng_state_all(on_gpus)
+        on_gpus.close()
         random.setstate(of_python)
         numpy.random.set_state(of_numpy)
 

@@ -20,11 +20,12 @@ from consim._cost.operators import Counter, without_counters
 from consim._state import reach
 from consim._state.archive import memory_of
 from consim._state.findings import RepeatTrial
+from consim._state.node_state import Reading
 from consim._state.parameters import Parameters
 from consim._state.replica import Replica, Rows
 from consim._state.replicas import Replicas
 from consim._state.snapshot import Containers, is_dense, same_bits
-from consim._torch import compat, torch_state
+from consim._torch import compat, out_of_memory, torch_state
 from consim._torch.nested import tensor_of, tensors_in
 from consim._updates import schedule_units
 from consim._updates.optimizer_state import Archive
@@ -78,7 +79,8 @@ class Optimizer:
         kernels: How a GPU would run them: "loop", "foreach" or "fused".
         state_bytes: The size of a node's state.
         unknown: Notes on operators whose work is unknown.
-        wait_for_buffers: Completes the rows of buffers that a device is still computing.
+        wait_for_buffers: Completes a node's row of buffers, if a device is still computing it.
+        store_buffers: Writes a node's row of buffers, or leaves that to `wait_for_buffers`.
     """
 
     def __init__(self, recipe: Recipe, replicas: Replicas, rate: float, threads: int) -> None:
@@ -89,7 +91,8 @@ class Optimizer:
         self._unscheduled: list[dict[str, Any]] = []
         self._rates: list[float] = []
         self._draws = False
-        self.wait_for_buffers: Callable[[], None] = lambda: None
+        self.wait_for_buffers: Callable[[int], None] = lambda _: None
+        self.store_buffers: Callable[[int, Reading, numpy.ndarray], None] = _store_buffers
         self._first_rates = self._rates_for(rate) if recipe.takes_rate else []  # by group, as node 0 starts
         if recipe.takes_rate and self._first_rates == self._rates_for(rate / 2):
             self._findings.note(
@@ -130,8 +133,8 @@ class Optimizer:
                 own = replica.optimizers[update.owner] = self._renewed(replica, rows, update, state)
             with self._hyperparameters(own, update):
                 if own.is_plain:
-                    return self._step(replica, own, rows, update.idle)
-                work = functools.partial(self._step, replica, own, rows, update.idle)
+                    return self._step(replica, own, rows, update)
+                work = functools.partial(self._step, replica, own, rows, update)
                 with self._replicas.common.turn:
                     if self._draws or replica.device.type != "cpu":  # draws on a device can't be detected
                         with torch_state.seeded(update.seed, replica.device):
@@ -160,7 +163,7 @@ class Optimizer:
         with self._replicas.common.turn, torch_state.plain_modes(self._threads), torch_state.seeded(0, replica.device):
             before = torch_state.generator_states()
             with self._explained(replica, own):
-                self._step(replica, own, rows, (), counter)
+                self._step(replica, own, rows, None, counter)
             self._draws |= torch_state.generator_states() != before
         if counter:
             self.calls = without_counters(counter.calls)
@@ -211,7 +214,7 @@ class Optimizer:
         if state.startswith(_WHOLE):
             return Own(self._replicas.attributes.load(replica, state[1:]))
         if own is None or own.state:
-            self.wait_for_buffers()
+            self.wait_for_buffers(update.node)
             with replica.loaded(rows), torch_state.seeded(update.seed + 1, replica.device):
                 before = Containers(replica.inside.containers)
                 own = self._make(replica, rows)
@@ -225,8 +228,9 @@ class Optimizer:
                 _archive(replica, own).load(state)
         return own
 
-    def _step(self, replica: Replica, own: Own, rows: Rows, idle: Sequence[int], counter: Any = None) -> None:
-        """Plain optimizers keep no views, so they can work in the engine's memory."""
+    def _step(self, replica: Replica, own: Own, rows: Rows, update: Update | None, counter: Any = None) -> None:
+        """Plain optimizers keep no views, so they can work in the engine's memory. A trial has no `update`."""
+        node, idle = (update.node, update.idle) if update else (0, ())
         parameters, device = (own.skeleton[1], _CPU) if own.skeleton else (replica.parameters, replica.device)
         x, is_plain = tensor_of(rows.parameters), own.is_plain
         with replica.active(runs_code=not is_plain):
@@ -235,7 +239,7 @@ class Optimizer:
             else:
                 parameters.allocated().copy_(x)
             if has_buffers := not is_plain and rows.state.size > 0:
-                self.wait_for_buffers()
+                self.wait_for_buffers(node)
                 replica.load_state(rows.state, is_own=True)
             sparse = {} if self._findings.has_dense_optimizer else replica.parameters.sparse
             parameters.give_gradient(tensor_of(rows.out).to(device, copy=not is_plain), idle, sparse)
@@ -247,7 +251,8 @@ class Optimizer:
                 optimizer.zero_grad()
             parameters.unbind() if is_direct else x.copy_(parameters.allocated() if is_plain else parameters.values())
             if has_buffers:
-                rows.state[:] = replica.state.current(rows.state)
+                store = self.store_buffers if isinstance(rows.parameters, torch.Tensor) else _store_buffers
+                store(node, replica.state.read(rows.state), rows.state)
             if own.skeleton:
                 parameters.release()
 
@@ -271,9 +276,8 @@ class Optimizer:
         """Repeats a failed trial update with dense gradients, and then on the CPU."""
         try:
             yield
-        except compat.OutOfMemory:
-            raise
         except (RuntimeError, TypeError, AssertionError) as error:
+            out_of_memory.check(error)
             reason = str(error).partition("\n")[0]
             if replica.parameters.sparse and not self._findings.has_dense_optimizer:
                 self._findings.has_dense_optimizer = True
@@ -319,6 +323,10 @@ _NOT_RESTORED = (
     "optimizer: the function changes the model, but its optimizer can't be saved together with that; define its "
     "classes outside the function, and change the model in model="
 )
+
+
+def _store_buffers(node: int, reading: Reading, row: numpy.ndarray) -> None:
+    row[:] = reading.row()
 
 
 def _archive(replica: Replica, own: Own) -> Archive:

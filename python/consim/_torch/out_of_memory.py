@@ -1,0 +1,35 @@
+"""Recognizes that a device is out of memory. No fallback may catch that, or results would depend on the free memory."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+import torch
+
+from consim import _engine
+
+_TYPE: type[Exception] = getattr(torch.cuda, "OutOfMemoryError", MemoryError)
+# CUDA's libraries raise a plain RuntimeError. cuDNN's convolutions report only that they find no algorithm.
+_SIGNS = ("out of memory", "unable to find an engine", "Unable to find a valid cuDNN algorithm", "STATUS_ALLOC_FAILED")
+_ADVICE = (
+    'device: out of memory; run fewer jobs on it, or try kernels=False, workload.micro_batch_size or backend="host" '
+    "(docs/gpu.md)"
+)
+
+
+def check(error: BaseException) -> None:
+    """Raises InputError with advice if the error reports a lack of memory."""
+    if isinstance(error, _engine.InputError) and str(error) == _ADVICE:
+        raise error
+    if isinstance(error, _TYPE) or (isinstance(error, RuntimeError) and any(one in str(error) for one in _SIGNS)):
+        raise _engine.InputError(_ADVICE) from error
+
+
+@contextlib.contextmanager
+def suppress_others(kind: type[Exception]) -> Iterator[None]:
+    """Works like `contextlib.suppress`, except for a lack of memory."""
+    try:
+        yield
+    except kind as error:
+        check(error)
