@@ -103,8 +103,8 @@ class PythonBackend final : public sim::Backend {
     run("rows.download", id, pooled_view(sim::Row(store_.scalar, out, store_.dimension)));
   }
   void synchronize() override {
-    if (targets_.empty() && discarded_.empty() && !has_updated_buffers_) return;
-    has_updated_buffers_ = false;
+    if (targets_.empty() && discarded_.empty() && !has_deferred_work_) return;
+    has_deferred_work_ = false;
     const std::vector<double*> targets = std::exchange(targets_, {});
     const nb::gil_scoped_acquire lock;
     const std::vector<double> values = numbers<double>(run("results.read"));
@@ -151,7 +151,7 @@ class PythonBackend final : public sim::Backend {
     const nb::object buffers = view_of(custom.buffers, remains_);
     run("updates.apply_custom", bound_update(*store_.optimizers, custom, buffers), job.step.x,
         job.direction, job.step.out);
-    has_updated_buffers_ = true;
+    has_deferred_work_ = true;
   }
   std::vector<std::int32_t> zero_blocks(RowId row,
                                         const std::vector<std::int32_t>& blocks) override {
@@ -192,6 +192,7 @@ class PythonBackend final : public sim::Backend {
             const std::vector<RowId>& outputs) override {
     const nb::gil_scoped_acquire lock;
     run("mixing.call", *call_of(function), inputs, outputs);
+    has_deferred_work_ = true;
   }
 
   void distances(std::span<const Distance> jobs) override {
@@ -249,8 +250,8 @@ class PythonBackend final : public sim::Backend {
   sim::BackendOptions options_;
   int nodes_per_call_;
   bool holds_rows_;
-  /// Whether a custom optimizer, which may change buffers, has run since the last synchronization.
-  bool has_updated_buffers_ = false;
+  /// Whether custom code may have left buffers or checks to the next synchronization.
+  bool has_deferred_work_ = false;
   std::vector<RowId> discarded_;  ///< since the last call
   std::vector<double*> targets_;  ///< of the results since the last synchronization
 };

@@ -345,7 +345,10 @@ void Measures::settle(TensorWork::Lock& lock, StepMoments& step) {
   is_mean_stale_ |= work_.device() && uses_after;
   for (StageMoments* stage : {&step.before_mixing, &step.after_mixing, &step.after, &step.gradient})
     if (stage != &step.gradient || !step.probed) stage->mean = std::vector<double>();
-  measure_deviations(step);
+  if (work_.device() && uses_after && work_.learner.device() != "cpu")
+    deviations_on_device(work_, step, std::exchange(step.kept, {}));
+  else
+    measure_deviations(step);
   work_.help_until(lock, [&] { return step.pending == 0; });
 }
 

@@ -23,7 +23,7 @@ from torch import nn
 from torch.nn import functional as F
 
 import consim
-from consim import networks, program
+from consim import device_benchmark, networks, program
 from consim._backend import choice, device, rows
 
 if IS_CURRENT:
@@ -321,6 +321,14 @@ class Benchmark(unittest.TestCase):
         code, text = self.command()
         self.assertEqual(code, 0, text)
         self.assertRegex(text, r"ResNet-20 +[\d,]+ +[\d,]+ +\d+\.\d\d")
+
+    def test_the_plain_loop_has_the_default_settings(self):
+        seen, model = set(), nn.Linear(2, 2)
+        model.register_forward_hook(
+            lambda *_: seen.add((torch.are_deterministic_algorithms_enabled(), torch.backends.cudnn.deterministic))
+        )
+        device_benchmark._plain_seconds(model, (torch.ones(4, 2), torch.ones(4).long()), 1, 1, DEVICE)
+        self.assertEqual(seen, {(False, False)})
 
     def test_it_finds_a_device_that_computes_wrongly(self):
         with mock.patch("consim._backend.updates.decayed", lambda gradient, *_: 1.01 * gradient):

@@ -15,15 +15,15 @@ FOLDER = pathlib.Path(__file__).with_name("stand_in_gpu")
 
 @unittest.skipUnless((torch.version.cuda or "").startswith("13."), "needs a current PyTorch")
 class StandInGpu(unittest.TestCase):
-    def check(self, *cases):
+    def check(self, *cases, program="cases.py", gpus=1):
         with tempfile.TemporaryDirectory() as folder:
             library = os.path.join(folder, "libcuda.so.1")
             subprocess.run(["cc", "-shared", "-fPIC", FOLDER / "runtime.c", "-o", library], check=True)
             os.symlink(library, os.path.join(folder, "libnvidia-ml.so.1"))
-            environment = {**os.environ, "PRETEND_GPUS": "1", "LD_PRELOAD": library, "LD_LIBRARY_PATH": folder}
+            environment = {**os.environ, "PRETEND_GPUS": str(gpus), "LD_PRELOAD": library, "LD_LIBRARY_PATH": folder}
             environment["PYTHONPATH"] = os.pathsep.join([str(FOLDER), str(FOLDER.parent), *sys.path])
             environment.pop("CUDA_VISIBLE_DEVICES", None)
-            words = [sys.executable, "-B", FOLDER / "cases.py", *cases]
+            words = [sys.executable, "-B", FOLDER / program, *cases]
             done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True, timeout=900)
         outcomes = re.findall(r"(?m)^\w+ (?:passed|failed)$", done.stdout)
         self.assertEqual(outcomes, [f"{name} passed" for name in cases], done.stderr)
@@ -50,6 +50,37 @@ class StandInGpu(unittest.TestCase):
             "optimizers_that_need_the_gpu",
             "sweeps_run_in_forked_pools",
         )
+
+    def test_transfers_and_waits_are_those_of_the_manual(self):
+        self.check(
+            "the_manual_has_the_counts",
+            "frozen_weights_are_held_once",
+            "a_lack_of_memory_ends_the_run_at_once",
+            "perplexity_is_deterministic",
+            "settings_are_cheap_and_as_before_afterwards",
+            program="transfer_cases.py",
+        )
+
+    def test_waits_do_not_grow_with_nodes_or_batches(self):
+        self.check(
+            "waits_do_not_grow_with_the_nodes",
+            "evaluations_upload_the_model_once_and_wait_once",
+            "transfers_are_the_batches",
+            program="transfer_cases.py",
+        )
+
+    def test_work_that_does_not_wait_has_the_results_of_the_cpu(self):
+        self.check(
+            "writes_to_frozen_weights_stay_on_their_node",
+            "callbacks_may_change_the_callers_frozen_weights",
+            "a_rule_may_not_change_what_it_reads",
+            "wrong_guesses_change_no_evaluation",
+            "training_equals_that_on_the_cpu",
+            program="transfer_cases.py",
+        )
+
+    def test_the_generators_of_all_gpus_are_as_before(self):
+        self.check("seeds_are_as_before_afterwards", program="transfer_cases.py", gpus=2)
 
 
 if __name__ == "__main__":

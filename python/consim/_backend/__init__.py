@@ -36,15 +36,14 @@ class Backend:
     ) -> None:
         """`reserved` is the number of bytes that custom optimizers will allocate on the device."""
         self.holds_rows, self.nodes_per_call = holds_rows, vectorized.nodes if vectorized else 1
-        self._last_parameters = worker.replicas.common.last_parameters
         self._modes, first = worker.precision.step, worker.replicas.first
         self.rows = DeviceRows(host, first, reserved) if holds_rows else HostRows(host, first)
         self.results = Results()
         self.gradients = Gradients(self.rows, self.results, worker, vectorized)
         if isinstance(self.rows, DeviceRows):
-            self.updates, self.mixing = Updates(self.rows), Mixing(self.rows, first.findings.note)
+            self.updates, self.mixing = Updates(self.rows), Mixing(self.rows, self.results, first.findings.note)
             self.measures = Measures(self.rows, self.results)
-            self._last_parameters.resident = self.rows.resident_copy
+            worker.resident_copy = self.rows.resident_copy
             if vectorized is None and first.device.type != "cpu":
                 self.nodes_per_call = self.rows.nodes_at_once
 
@@ -60,6 +59,5 @@ class Backend:
 
     def close(self) -> None:
         """Frees the device's memory and the references to the engine's, even if a traceback keeps this object."""
-        self._last_parameters.resident = lambda _: None
-        for part in (self.rows, self.results, self):
+        for part in (self.rows, self.results, self.gradients, self):
             vars(part).clear()

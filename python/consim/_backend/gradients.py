@@ -161,7 +161,9 @@ class Gradients:
     def _uploaded(self, losses: list[float]) -> Tensor:
         return upload(torch.from_numpy(numpy.array(losses)), self._rows.device)
 
-    def _finish_one(self, job: _Job, rows: Any, loss: Tensor, effects: Effects, max_norm: float) -> tuple[Tensor, Effects]:
+    def _finish_one(
+        self, job: _Job, rows: Any, loss: Tensor, effects: Effects, max_norm: float
+    ) -> tuple[Tensor, Effects]:
         x, (idle, change, _) = rows.parameters, effects
         if change is not None and job.decay != 0:
             x = x + torch.from_numpy(change).to(x.device)

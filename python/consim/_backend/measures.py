@@ -10,6 +10,8 @@ from consim._backend.device import Results
 from consim._backend.rows import DeviceRows
 from consim._torch import compat
 
+MEAN_ROW = -2  # stands for the averaged model in `distances`
+
 
 class Measures:
     def __init__(self, rows: DeviceRows, results: Results) -> None:
@@ -19,7 +21,7 @@ class Measures:
     def distances(self, pairs: Sequence[tuple[int, int]]) -> None:
         """Reduces each row by itself, since a reduction over a matrix sums in an order that depends on its height."""
         for batch in self._rows.batches(pairs, lambda _: None):
-            a, b = ([self._rows[row] for row in side] for side in zip(*batch))
+            a, b = ([self._mean if row == MEAN_ROW else self._rows[row] for row in side] for side in zip(*batch))
             norms = compat.foreach("norm")(compat.foreach("sub")(a, b), 2, dtype=torch.float64)
             self._results.add(torch.stack(norms).square())
 

@@ -9,6 +9,7 @@ import numpy
 import torch
 from torch import Tensor
 
+from consim._backend.device import Results
 from consim._backend.rows import DeviceRows
 from consim._torch import out_of_memory
 from consim._torch.transfers import upload
@@ -53,8 +54,8 @@ _MAPS: dict[str, Callable[[Tensor, Tensor, float], Tensor]] = {
 
 
 class Mixing:
-    def __init__(self, rows: DeviceRows, note: Callable[[str], None]) -> None:
-        self._rows, self._note = rows, note
+    def __init__(self, rows: DeviceRows, results: Results, note: Callable[[str], None]) -> None:
+        self._rows, self._results, self._note = rows, results, note
         self._fragments: dict[int, Tensor] = {}  # by their address on the host
 
     def sum(self, given: Sequence[Any]) -> None:
@@ -105,7 +106,7 @@ class Mixing:
         rows = self._rows
         given = [rows[row] for row in inputs]
         try:
-            results = function.results(given, len(outputs), rows.shapes)
+            results = function.results(given, len(outputs), rows.shapes, self._results.add)
         except (RuntimeError, TypeError) as error:  # it uses NumPy, or tensors of its own on the CPU
             out_of_memory.check(error)
             results = function.results([one.cpu() for one in given], len(outputs), rows.shapes)

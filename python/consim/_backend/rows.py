@@ -83,7 +83,7 @@ class DeviceRows(HostRows):
         return max(1, min(256, _CHUNK // self.size, self._capacity // (2 * WORKING_ROWS)))
 
     def resident_copy(self, array: numpy.ndarray) -> Tensor | None:
-        """Returns the device's copy of a row in the engine's memory, if it has one."""
+        """Returns the device's copy of a row in the engine's memory, if any. Requires that no discard is pending."""
         address = array.ctypes.data
         return next((self._resident[row] for row, own in self._addresses.items() if own == address), None)
 

@@ -35,13 +35,13 @@ class Launched(NamedTuple):
 
 def launch(replica: Replica, rows: Rows, values: step_values.Values, backward: Callable[[], SupportsFloat]) -> Launched:
     """Calls `backward` with a loaded replica, and writes the gradient to `rows.out`."""
-    x = tensor_of(rows.parameters).to(replica.device)
+    x, parameters = tensor_of(rows.parameters).to(replica.device), replica.parameters
     with replica.loaded(rows._replace(parameters=x)), step_values.receiving(values):
         loss = backward()
-        after = replica.parameters.values()
-        idle = replica.parameters.take_gradient(rows.out)
-        has_change = (after.view(torch.int32) != x.view(torch.int32)).any()
-        return Launched(_Results(loss, idle, has_change, values.parts(), replica.state.read(rows.state)), after - x)
+        has_change = (parameters.values().view(torch.int32) != x.view(torch.int32)).any()
+        idle = parameters.take_gradient(rows.out)
+        results = _Results(loss, idle, has_change, values.parts(), replica.state.read(rows.state))
+        return Launched(results, parameters.values() - x)
 
 
 def complete(steps: Sequence[Launched]) -> list[Fields]:

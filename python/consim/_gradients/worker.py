@@ -94,6 +94,7 @@ class Worker:
         self._needs_plain_kernels: set[str] = set()  # the names of the derivatives that do
         self._declares: dict[str, bool] = {}  # whether the step has returned a denominator, in training and otherwise
         self._guesses = Guesses()
+        self.resident_copy: Callable[[numpy.ndarray], Tensor | None] = lambda _: None  # a backend's copy of a row
 
     def gradient(
         self, arrays: Any, seed: int, samples: numpy.ndarray, place: Place, wanted: int
@@ -155,6 +156,8 @@ class Worker:
         """Adds up the scores of all batches, each with its seed. On a device, they share one wait."""
         rows, scores = Rows.of(arrays), [scoring.Score(0, 0, 0, 0, 0, 0)]
         self._start_evaluation(rows, source, is_first=True)
+        if (resident := self.resident_copy(rows.parameters)) is not None:
+            rows = rows._replace(parameters=resident)
         jobs = [lambda part=part: None if is_stopped() else self._scored(rows, source, *part) for part in parts]
         with self.replicas.common.turn:  # other threads must not use frozen weights before the guesses are confirmed
             results = self._guesses.results(jobs, self.replicas.discard_temporaries)
@@ -375,7 +378,9 @@ class Worker:
                 break
         return outcome
 
-    def _backward(self, replica: Replica, batch: Batch, wanted: int, scale: float, values: step_values.Values) -> SupportsFloat:
+    def _backward(
+        self, replica: Replica, batch: Batch, wanted: int, scale: float, values: step_values.Values
+    ) -> SupportsFloat:
         if self._micro_batch_size is not None:
             return self._accumulate(replica, batch, wanted, scale, values)
         objective = self.objective(replica)

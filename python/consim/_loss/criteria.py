@@ -39,7 +39,7 @@ class Criterion:
         return self.targets != self.options.get("ignore_index", -100)
 
     def denominator(self, loss: Tensor, samples: int, count: Any) -> Any:
-        """Returns the number or the scalar tensor by which the batch's loss was divided, given `count` scored targets."""
+        """Returns the number or scalar tensor by which the batch's loss was divided, given `count` scored targets."""
         if self.options.get("reduction", "mean") == "mean":
             if not self.has_labels:
                 return samples
@@ -109,7 +109,8 @@ def main_head(
     if found is None or not all(are_equal(one.targets, heads[0].targets) for one in heads):
         return None
     weights = {one: influence.sum() for one, influence in zip(criteria, found)}
-    return next((one for one in heads if _outweighs(one, [other for other in heads if other is not one], weights)), None)
+    heaviest = (head for head in heads if _outweighs(head, [one for one in heads if one is not head], weights))
+    return next(heaviest, None)
 
 
 def outweighs_other_tasks(

@@ -135,7 +135,8 @@ class Mean:
         """Returns the parts with numbers as their weights, which may wait for a device."""
         if any(one.size for one in self._parts):
             self._parts = [
-                Terms(one.samples, int(one.weight), int(one.weight)) if one.size else one for one in download(self._parts)
+                Terms(one.samples, int(one.weight), int(one.weight)) if one.size else one
+                for one in download(self._parts)
             ]
         return self._parts
 

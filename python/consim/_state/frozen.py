@@ -25,6 +25,7 @@ from consim._torch import compat
 from consim._torch.guesses import holds
 
 _MIN_BYTES = 1 << 16  # smaller tensors are copied
+_STRIDE = 1021  # a prime, which divides no usual dimension
 
 
 class FrozenWeights:
@@ -38,7 +39,8 @@ class FrozenWeights:
     def __init__(self, tensors: Mapping[str, Tensor], others: Iterable[Tensor], device: torch.device) -> None:
         large = _apart_from({name: one for name, one in tensors.items() if _can_be_shared(one)}, others)
         self.given = {name: one.detach() for name, one in large.items()}
-        self._lent = {name: one.data for name, one in large.items() if device.type != "cpu" and one.device == device}
+        resident = {name: one for name, one in large.items() if device.type != "cpu" and one.device == device}
+        self._lent = {name: one.data for name, one in resident.items() if _is_aligned(one)}
         self.given.update({name: one.cpu() for name, one in self._lent.items()})
         self._device, self._file, self.lends = device, -1, bool(self._lent)
         self._free: list[_Copied | _Mapped] = []
@@ -126,11 +128,11 @@ class _Copied:
         self.tensors[name].copy_(self._given[name])
 
     def _checksums(self) -> Tensor:
-        """Sums the bits in each of 61 segments and in the rest, so that moved values count too."""
+        """Sums the bits of words that are `_STRIDE` apart, so that moved or negated rows count too."""
         sums = []
         for words in (one.view(-1).view(torch.int32) for one in self.tensors.values()):
-            whole = len(words) // 61 * 61
-            sums += [words[:whole].view(61, -1).sum(1, dtype=torch.int32), words[-61:]]
+            whole = len(words) // _STRIDE * _STRIDE
+            sums += [words[:whole].view(-1, _STRIDE).sum(0, dtype=torch.int32), words[-_STRIDE:]]
         return torch.cat(sums).view(len(self.tensors), -1) if sums else torch.zeros(0)
 
 
@@ -155,6 +157,11 @@ def _can_see_writes() -> bool:
 
 def size_of(tensor: Tensor) -> int:
     return tensor.numel() * tensor.element_size()
+
+
+def _is_aligned(tensor: Tensor) -> bool:
+    """Whether it can be viewed as 32-bit words."""
+    return tensor.storage_offset() * tensor.element_size() % 4 == 0
 
 
 def _place(tensor: Tensor) -> tuple[object, ...]:

@@ -200,7 +200,8 @@ class Replicas:
         """Replicas are made from the base, which no step and no callback changes."""
         (model, loss), device = self._base, self.common.device
         if self.is_borrowed and device.type == "cuda":  # otherwise the frozen weights would be uploaded twice
-            with self.common.frozen.leased({name: self._inside.named_tensors[name][1] for name in self.common.frozen.given}):
+            frozen, tensors = self.common.frozen, self._inside.named_tensors
+            with frozen.leased({name: tensors[name][1] for name in frozen.given}):
                 pass
         for module in (model, reach.loss_module(loss)):
             if module is not None:

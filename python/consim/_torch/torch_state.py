@@ -92,7 +92,7 @@ def seed_all(seed: int, device: Any, generators: Sequence[Any]) -> None:
 
     if device is None or device.type == "cpu":
         torch.default_generator.manual_seed(seed)
-    elif device.type == "cuda" and torch.cuda.is_initialized():  # torch.manual_seed takes a traceback for other backends
+    elif device.type == "cuda" and torch.cuda.is_initialized():  # torch.manual_seed is slower
         for generator in (torch.default_generator, *torch.cuda.default_generators):
             generator.manual_seed(seed)
     else:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable
 from typing import Any, TypeVar
 
 import numpy
@@ -13,6 +12,8 @@ from torch import Tensor
 from consim._torch.nested import each, tensors_in
 
 Value = TypeVar("Value")
+
+_MAX_PINNED_BYTES = 1 << 26  # of a row; PyTorch never returns pinned memory to the system
 
 
 def upload(tensor: Tensor, device: torch.device) -> Tensor:
@@ -57,16 +58,11 @@ def numbers(*values: Any) -> list[Any]:
 
 
 class LastUpload:
-    """Remembers the last row that has gone to a device, so that consecutive calls with one model upload it once.
-
-    Attributes:
-        resident: Returns the tensor that a backend already has for a row of the engine, or None.
-    """
+    """Remembers the last row that has gone to a device, so that consecutive calls with one model upload it once."""
 
     def __init__(self, device: torch.device) -> None:
         self._device = device
         self._last: tuple[numpy.ndarray, Tensor] | None = None
-        self.resident: Callable[[numpy.ndarray], Tensor | None] = lambda _: None
 
     def of(self, row: Any) -> Tensor:
         """Returns a float32 array or a tensor on the device. The caller must not change the result."""
@@ -74,8 +70,6 @@ class LastUpload:
             return row
         if self._device.type == "cpu":
             return torch.from_numpy(row)
-        if (found := self.resident(row)) is not None:
-            return found
         if self._last is None or not numpy.array_equal(self._last[0], row.view(numpy.int32)):
             self.clear()
             own = torch.from_numpy(row.copy())
@@ -85,9 +79,6 @@ class LastUpload:
 
     def clear(self) -> None:
         self._last = None
-
-
-_MAX_PINNED_BYTES = 1 << 26  # of a row; PyTorch never returns pinned memory to the system
 
 
 def _is_plain(tensor: Tensor) -> bool:

@@ -20,6 +20,7 @@ from consim._state.snapshot import same_bits
 from consim._torch import torch_state
 from consim._torch.nested import tensors_in
 
+Later = Callable[[Tensor, Callable[[Any], None]], None]  # passes a tensor's values to a function, once they arrive
 Shapes = Sequence[tuple[str, Sequence[int]]]
 
 _draws: dict[Any, bool] = {}  # by code object: whether it has drawn random numbers, which affects only the speed
@@ -41,8 +42,8 @@ class Call:
         for row, out in zip(self.results(given, len(outputs), shapes), outputs):
             out[:] = row.numpy()
 
-    def results(self, inputs: list[Tensor], writes: int, shapes: Shapes) -> list[Tensor]:
-        """Returns the new values of the last `writes` inputs, on their device."""
+    def results(self, inputs: list[Tensor], writes: int, shapes: Shapes, later: Later | None = None) -> list[Tensor]:
+        """Returns the new values of the last `writes` inputs, on their device. `later` defers the checks there."""
         code, device = getattr(self._function, "__code__", type(self._function)), inputs[0].device
         with torch_state.plain_modes(threads=1), torch.no_grad():
             if _draws.get(code) is False and device.type == "cpu":
@@ -51,11 +52,11 @@ class Call:
                     return results
             with torch_state.seeded(self._seed, device):
                 before = torch_state.generator_states()
-                results = self._run(inputs, writes, shapes)
+                results = self._run(inputs, writes, shapes, None if device.type == "cpu" else later)
                 _draws[code] = _draws.get(code) or torch_state.generator_states() != before
         return results
 
-    def _run(self, inputs: list[Tensor], writes: int, shapes: Shapes) -> list[Tensor]:
+    def _run(self, inputs: list[Tensor], writes: int, shapes: Shapes, later: Later | None = None) -> list[Tensor]:
         rows = [one.clone() for one in inputs]
         arguments = [_by_name(row, shapes) if self.by_name else row[:] for row in rows]
         addresses = [one.data_ptr() for one in tensors_in(arguments)]
@@ -73,9 +74,15 @@ class Call:
         if not set(map(id, tensors_in(returned))) <= set(map(id, tensors_in(arguments[reads:]))):
             self._fail("returns a tensor, which would be lost; change those of writes in place, as with .copy_(…)")
         for k, (row, given) in enumerate(zip(rows[:reads], inputs)):
-            if not same_bits(row, given):
-                self._fail(f"changes reads[{k}]; list that variable in writes instead")
+            if later is None:
+                self._check_read(k, not same_bits(row, given))
+            else:
+                later((row.view(torch.int32) != given.view(torch.int32)).any(), functools.partial(self._check_read, k))
         return rows[reads:]
+
+    def _check_read(self, k: int, has_changed: Any) -> None:
+        if has_changed:
+            self._fail(f"changes reads[{k}]; list that variable in writes instead")
 
     def _fail(self, problem: str) -> None:
         raise _engine.InputError(f"rule: the function {self.name} of out.call {problem}")

@@ -136,6 +136,26 @@ bool fold_waiting(TensorWork& work, const LayerSegments& segments, StepMoments& 
   return true;
 }
 
+void deviations_on_device(TensorWork& work, StepMoments& step, const std::vector<RowId>& rows) {
+  constexpr RowId kAveragedModel = -2;  // MEAN_ROW of python/consim/_backend/measures.py
+  std::vector<Backend::Distance> jobs;
+  std::vector<RowId> reads;
+  std::vector<TaskRef> writers;
+  double* squares = step.deviation.data();
+  for (const RowId row : rows) {
+    if (row != kNoRow) {
+      jobs.push_back({row, kAveragedModel, squares});
+      reads.push_back(row);
+      writers.push_back(work.store.writer(row));
+    }
+    squares += pieces(work.store.dimension);
+  }
+  if (jobs.empty()) return;
+  const auto measure = [jobs](Backend& backend) { backend.distances(jobs); };
+  ++step.pending;
+  work.submit(CallFunction{{}, std::move(reads), &step, measure}, writers);
+}
+
 void add_to_mean(ConstRow values, std::span<double> mean, std::int64_t k) {
   with_type(values.scalar(), [&]<class T>(T) {
     const std::span<const T> x = values.as<T>();

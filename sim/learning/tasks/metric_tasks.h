@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <span>
+#include <vector>
 
 #include "sim/learning/tasks/moments.h"
 #include "sim/learning/tasks/tensor_work.h"
@@ -28,6 +29,10 @@ Backend::Moments moments_of(const Store& store, const Fold& fold);
 /// model.
 bool fold_waiting(TensorWork& work, const LayerSegments& segments, StepMoments& step,
                   StageMoments& stage, const UseMean& use = {});
+
+/// Submits a task that does the work of Deviation for all rows on the device, and releases them. It
+/// skips kNoRow. Requires the lock, and that the backend's averaged model is the step's final mean.
+void deviations_on_device(TensorWork& work, StepMoments& step, const std::vector<RowId>& rows);
 
 /// Adds `values` to a running mean, as its k-th sample.
 void add_to_mean(ConstRow values, std::span<double> mean, std::int64_t k);

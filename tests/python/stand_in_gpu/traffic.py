@@ -1,7 +1,7 @@
-"""Counts the transfers between the host and the stand-in GPU, and the calls in which the host would wait for a real one.
+"""Counts the transfers between the host and the stand-in GPU, and the calls that would wait for a real one.
 
-PyTorch waits in a copy that is blocking or uses pageable memory, and in an operator that returns a Python value or whose
-output shape depends on values. Indexing with a tensor on the host uploads that tensor, with a blocking copy."""
+PyTorch waits in a copy that is blocking or uses pageable memory, and in an operator that returns a Python value or
+whose output shape depends on values. Indexing with a tensor on the host uploads that tensor, with a blocking copy."""
 
 import collections
 
@@ -72,8 +72,8 @@ def mlp(*layers, is_frozen=False):
     return model
 
 
-def run(nodes=4, batches=1, data="cpu", targets=lambda labels: labels, **options):
-    """Trains for two steps. The test set has `batches` evaluation batches, and is on the device `data`."""
+def run(nodes=4, batches=1, data="cpu", prepare=lambda *pair: pair, **options):
+    """Trains for two steps. The samples are on the device `data`, and the test set has `batches` batches."""
     scenario = {
         "topology": {"family": "ring", "nodes": nodes},
         "cluster": {"step_time": "1 ms"},
@@ -83,8 +83,7 @@ def run(nodes=4, batches=1, data="cpu", targets=lambda labels: labels, **options
     torch.manual_seed(0)
     defaults = {"model": mlp(), "device": "cuda", "threads": 1, "loss": None if "step" in options else F.cross_entropy}
     for name, count in (("train", 64), ("test", 4 * BATCH * batches)):
-        inputs, labels = samples(count, data)
-        defaults[name] = inputs, targets(labels)
+        defaults[name] = prepare(*samples(count, data))
     return consim.run(scenario, **{**defaults, **options})
 
 
