@@ -65,7 +65,8 @@ class Sums(NamedTuple):
     log_loss: Any = None
 
     def score(self) -> Score:
-        loss, weight, targets, correct, among_5, log_loss = (math.nan if one is None else one for one in numbers(*self))
+        loss, weight, targets, *others = numbers(*self)
+        correct, among_5, log_loss = (math.nan if one is None else one for one in others)
         return Score(weight * loss if weight > 0 else 0.0, weight, correct, among_5, targets, log_loss)
 
 
@@ -122,7 +123,7 @@ class Scorer:
 
     def score(self, samples: int, found: Forward) -> Sums:
         """Scores what `forward` has found."""
-        inputs, targets, outputs, loss, criteria, weight = found
+        inputs, targets, outputs, loss, criteria, declared = found
         heads = of_targets(criteria, loss, targets)
         main = self._main(heads, found)
         if main is not None:
@@ -130,6 +131,7 @@ class Scorer:
         else:
             answers = None if heads else self._probe_outputs(outputs, targets)
         count = samples if answers is None else answers.counted.sum()
+        weight: Any = declared
         if weight is None:
             weight = heads[0].denominator(loss, samples, count) if heads else count
         loss = loss.detach().clone()  # it may view a buffer, which the next batch loads again

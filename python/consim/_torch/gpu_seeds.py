@@ -23,7 +23,8 @@ def kept() -> Iterator[None]:
 
 @contextlib.contextmanager
 def _kept(backend: Any) -> Iterator[None]:
-    seeds, states = dict(vars(backend._lazy_seed_tracker)), []
+    seeds = dict(vars(backend._lazy_seed_tracker))
+    states: list[tuple[Any, Any]] = []
 
     def save() -> None:
         states.extend((one, one.get_state()) for one in backend.default_generators)
