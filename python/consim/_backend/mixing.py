@@ -9,9 +9,10 @@ import numpy
 import torch
 from torch import Tensor
 
-from consim._backend.device import upload
+from consim._backend.device import Results
 from consim._backend.rows import DeviceRows
-from consim._torch.compat import OutOfMemory
+from consim._torch import out_of_memory
+from consim._torch.transfers import upload
 from consim._updates.tensor_calls import Call
 
 
@@ -53,8 +54,8 @@ _MAPS: dict[str, Callable[[Tensor, Tensor, float], Tensor]] = {
 
 
 class Mixing:
-    def __init__(self, rows: DeviceRows, note: Callable[[str], None]) -> None:
-        self._rows, self._note = rows, note
+    def __init__(self, rows: DeviceRows, results: Results, note: Callable[[str], None]) -> None:
+        self._rows, self._results, self._note = rows, results, note
         self._fragments: dict[int, Tensor] = {}  # by their address on the host
 
     def sum(self, given: Sequence[Any]) -> None:
@@ -105,10 +106,9 @@ class Mixing:
         rows = self._rows
         given = [rows[row] for row in inputs]
         try:
-            results = function.results(given, len(outputs), rows.shapes)
-        except OutOfMemory:
-            raise
+            results = function.results(given, len(outputs), rows.shapes, self._results.add)
         except (RuntimeError, TypeError) as error:  # it uses NumPy, or tensors of its own on the CPU
+            out_of_memory.check(error)
             results = function.results([one.cpu() for one in given], len(outputs), rows.shapes)
             reason = str(error).partition("\n")[0]
             self._note(f"rule: the function {function.name} runs on the CPU, since it fails on the device: {reason}")
