@@ -9,6 +9,7 @@ import dataclasses
 import itertools
 import math
 import numbers
+import operator
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -16,6 +17,7 @@ import numpy
 import torch
 from torch import Tensor, nn
 
+from consim import _engine
 from consim._output.state_dicts import ATTRIBUTE, WIDE
 from consim._state.reach import WHOLE, Reach, Slot
 from consim._state.snapshot import Change, is_dense, write
@@ -232,6 +234,43 @@ class _Entry:
         self.slot.set(value)
 
 
+class _PlainBuffers:
+    """The contiguous float32 buffers on the CPU. While they stay in their memory, one call copies all of them."""
+
+    def __init__(self, entries: dict[str, _Entry], is_view: Callable[[Any], bool]) -> None:
+        found = {name: one for name, one in entries.items() if one.is_buffer and _is_plain(one.initial)}
+        found = {name: one for name, one in found.items() if not is_view(one.initial)}
+        self.others = {name: one for name, one in entries.items() if name not in found}
+        self._slots, self._tensors = [one.slot for one in found.values()], [one.initial for one in found.values()]
+        self._memory = [one.detach() for one in self._tensors]  # so that nothing else gets these addresses
+        self._layouts = list(map(_layout, self._tensors))
+        self._addresses = [one.data_ptr() for one in self._tensors]
+        self._offsets = [4 * one.whole.start for one in found.values()]
+        self._sizes = [4 * one.numel() for one in self._tensors]
+        self._row_size = max((one.whole.stop for one in entries.values()), default=0)
+
+    def copy(self, row: numpy.ndarray, into_row: bool) -> bool:
+        """Returns False, and copies nothing, if a step has replaced one of the buffers or its memory."""
+        is_row = (row.shape, row.dtype, row.flags.c_contiguous) == ((self._row_size,), numpy.float32, True)
+        if not (is_row and self._slots) or any(map(operator.is_not, map(Slot.get, self._slots), self._tensors)):
+            return False
+        if list(map(_layout, self._tensors)) != self._layouts:
+            return False
+        first = row.ctypes.data
+        in_row = [first + offset for offset in self._offsets]
+        _engine.copy_blocks(*((in_row, self._addresses) if into_row else (self._addresses, in_row)), self._sizes)
+        return True
+
+
+def _is_plain(one: Tensor) -> bool:
+    is_float = type(one) is Tensor and one.dtype == torch.float32 and one.device.type == "cpu"
+    return is_float and is_dense(one) and one.is_contiguous() and not one.is_neg()
+
+
+def _layout(one: Tensor) -> tuple[Any, ...]:
+    return one.data_ptr(), one.shape, one.dtype, one.is_contiguous()
+
+
 class Reading(NamedTuple):
     """A row whose buffers may still be on a device."""
 
@@ -263,6 +302,7 @@ class NodeState:
             self.entries[slot.name] = _Entry(slot, form, self.size)
             self.size = self.entries[slot.name].whole.stop
         self.has_only_buffers = all(one.is_buffer for one in self.entries.values())
+        self._plain = _PlainBuffers(self.entries, is_view)
 
     @property
     def blocks(self) -> list[tuple[str, list[int]]]:
@@ -311,7 +351,7 @@ class NodeState:
         if not self.entries:
             return
         flat, own = on_device(row), row.copy()
-        for name, entry in self.entries.items():
+        for name, entry in (self._plain.others if self._plain.copy(row, into_row=False) else self.entries).items():
             if self._is_view(entry.slot.get()):
                 continue
             if (one := entry.buffer()) is None:
@@ -334,7 +374,7 @@ class NodeState:
     def read(self, before: numpy.ndarray) -> Reading:
         """Starts `current`, without waiting for the buffers on a device."""
         row, together, columns = before.copy(), [], []
-        for name, entry in self.entries.items():
+        for name, entry in (self._plain.others if self._plain.copy(row, into_row=True) else self.entries).items():
             if (one := entry.buffer()) is None:
                 one = self._assigned(name)
             if one is not None and one.device.type == self._device.type:
