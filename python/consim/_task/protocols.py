@@ -224,6 +224,16 @@ class TensorCall(Protocol):
     def __call__(self, inputs: list[Array], outputs: list[Array], shapes: list[tuple[str, list[int]]], /) -> None: ...
 
 
+class DownloadAttempt(Protocol):
+    """The outcome of one request: program.cpp."""
+
+    error: str
+    is_network_error: bool
+    status: int
+    has_length: bool
+    retry_after: str
+
+
 class Callbacks(Protocol):
     """The argument `callbacks`: watcher.cpp. A row's method returns the reason to stop, or an empty string."""
 
