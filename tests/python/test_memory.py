@@ -100,7 +100,7 @@ class ConstantBuffers(unittest.TestCase):
         arguments["set"] = {"run.steps": 100}
         with tempfile.TemporaryDirectory() as folder:
             output = pathlib.Path(folder, "run.h5")
-            with mock.patch.object(node_state, "_MAX_BUFFER_BYTES", 1 << 30):  # as in version 0.1.0
+            with mock.patch.object(node_state, "MAX_BUFFER_BYTES", 1 << 30):  # as in version 0.1.0
                 whole = consim.run(SCENARIO, **arguments)
                 with mock.patch.object(worker.Worker, "gradient", interrupting):
                     self.assertRaises(KeyboardInterrupt, consim.run, SCENARIO, **arguments, output=output)

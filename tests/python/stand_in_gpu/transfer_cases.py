@@ -153,7 +153,7 @@ def waits_do_not_grow_with_the_nodes():
         few, many = (training(nodes=nodes, **options())["waits"] for nodes in (3, 6))
         assert few == many <= 3, (name, few, many)
     assert training(model=mlp(is_frozen=True)) == training(model=mlp(is_frozen=True).cuda())
-    built_in = {"topology.nodes": 4, "run.evaluate_every_steps": 9, "run.train_samples_evaluated": 0}
+    built_in = {"topology.nodes": 4, "run.evaluate_every_steps": 9, "run.train_samples_evaluated": 8}
     built_in |= {"run.test_samples_evaluated": 8, "run.evaluate_local_models": "never"}
     options = {"device": "cuda", "kernels": False}
     short, long = (
