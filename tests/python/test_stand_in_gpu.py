@@ -74,6 +74,7 @@ class StandInGpu(unittest.TestCase):
             "writes_to_frozen_weights_stay_on_their_node",
             "callbacks_may_change_the_callers_frozen_weights",
             "a_rule_may_not_change_what_it_reads",
+            "an_evaluation_can_be_interrupted",
             "wrong_guesses_change_no_evaluation",
             "training_equals_that_on_the_cpu",
             program="transfer_cases.py",

@@ -6,6 +6,7 @@ import functools
 import multiprocessing
 import os
 import pathlib
+import signal
 import sys
 import traceback
 import unittest
@@ -396,6 +397,21 @@ def callbacks_may_change_the_callers_frozen_weights():
     given = copy.deepcopy(model).cuda()
     found, expected = run(model=given, callbacks=[Zeroing()]), run(model=model)
     assert found.evaluations.test_loss.equals(expected.evaluations.test_loss) and not given[0].weight.any()
+
+
+def an_evaluation_can_be_interrupted():
+    batches, compute = [], stand_in.compute
+
+    def interrupting(name, overload, args, kwargs):
+        if name == "argmax":  # once in each batch
+            batches.append(signal.raise_signal(signal.SIGINT) if len(batches) == 25 else None)
+        return compute(name, overload, args, kwargs)
+
+    options = {"batches": 10, "set": ALL_EVALUATIONS, "metrics": {"mean": lambda logits, _: logits.mean()}}
+    with mock.patch.object(stand_in, "compute", interrupting), CHECK.assertRaises(KeyboardInterrupt):
+        run(output="interrupted.h5", overwrite=True, **options)
+    assert len(batches) < 30
+    assert run(output="interrupted.h5", resume=True, **options).evaluations.equals(run(**options).evaluations)
 
 
 def wrong_guesses_change_no_evaluation():
