@@ -139,10 +139,10 @@ def run(
         set: Scenario keys to override, such as `{"topology.nodes": 32}`.
         output: Path of the result file. By default, a temporary file that is deleted with the returned object.
         threads: The number of cores that compute gradients; by default all that are available. Results don't depend on
-            it. Each worker takes `workload.threads_per_gradient` of them, and is a thread or a process, whichever is
-            faster. -1 means all cores, -2 all but one, and so on.
+            it. Each worker takes `workload.threads_per_gradient` of them, and is a thread or, in a long run or for a
+            model that draws random numbers, a process. -1 means all cores, -2 all but one, and so on.
         processes: A number of workers, counted like `threads`, that are all processes. False keeps all workers in the
-            calling process, as steps need that write to a logger.
+            calling process, for steps that write to your own objects.
         device: The device that computes gradients: `"cpu"`, `"cuda"`, `"cuda:1"`, or `"auto"` for a GPU if available.
             It is the current CUDA device during the run; `"cuda"` and `"auto"` keep the caller's.
         backend: Where the nodes' state is kept, updated and mixed: `"device"`, `"host"`, or `"auto"` for the device
@@ -240,8 +240,8 @@ class Work:
         check_callbacks(arguments.get("callbacks"))
         torch_state.check_backend("backend", arguments["backend"])
         given: dict[str, Any] = {field.name: arguments.get(field.name) for field in dataclasses.fields(Work)}
-        for name in ("threads", "processes"):
-            given[name] = given[name] if given[name] is False else _checked_count(name, given[name])
+        for name in ("threads",) if given["processes"] is False else ("threads", "processes"):
+            given[name] = _checked_count(name, given[name])
         return Work(**{**given, "params": None, "clients": 0})
 
     def for_seed(self, seed: int) -> Work:
@@ -272,7 +272,8 @@ class Work:
     def options(self) -> Options:
         from consim._task.task import Options
 
-        return Options(_in_processes(self), self.backend, bool(self.kernels), self.workers, self.threads or 0)
+        counts = self.workers, self.threads or 0
+        return Options(_in_processes(self), self.backend, bool(self.kernels), *counts, bool(self.callbacks))
 
     @property
     def workers(self) -> int:

@@ -278,8 +278,8 @@ std::shared_ptr<sim::Backend> make_python_backend(const PythonLearner& learner,
                                                   const nb::object& training, sim::Store& store,
                                                   const sim::BackendOptions& options) {
   const nb::gil_scoped_acquire lock;
-  const nb::object backend =
-      call(training.attr("make_backend"), host_of(store), options.is_synchronous ? store.nodes : 1);
+  const nb::object backend = call(training.attr("make_backend"), host_of(store),
+                                  options.is_synchronous ? store.nodes : 1, options.workers);
   if (backend.is_none()) return nullptr;
   return std::make_shared<PythonBackend>(backend, learner, store, options);
 }

@@ -395,7 +395,6 @@ void PythonLearner::initial_point(sim::NodeId node, sim::Row parameters, sim::Ro
 void PythonLearner::use_rounds(const std::shared_ptr<const sim::Rounds>& rounds) {
   const nb::gil_scoped_acquire lock;
   training_.attr("use_rounds")(sim::Rounds(*rounds));
-  info_.in_processes = nb::cast<bool>(training_.attr("in_processes"));
 }
 
 // Adopts an older checkpoint's layout. Later checkpoints keep that layout and its fingerprint.
@@ -433,7 +432,8 @@ std::shared_ptr<sim::NodeModels> PythonLearner::start_models(int nodes) const {
   if (!is_custom(config())) return {};
   const nb::gil_scoped_acquire lock;
   const nb::object models = training_.attr("nodes");
-  return std::make_shared<PythonModels>(models, nb::cast<int>(call(models.attr("start"), nodes)));
+  call(models.attr("start"), nodes);
+  return std::make_shared<PythonModels>(models, hosts_);
 }
 
 std::int64_t PythonLearner::model_bytes(int nodes) const {
@@ -471,7 +471,10 @@ std::unique_ptr<sim::LearnerWorker> PythonLearner::make_worker() const {
 std::shared_ptr<sim::Backend> PythonLearner::make_backend(
     sim::Store& store, const sim::BackendOptions& options) const {
   if (info_.maps_rows) store.pool.make_mappable();
-  return make_python_backend(*this, training_, store, options);
+  std::shared_ptr<sim::Backend> backend = make_python_backend(*this, training_, store, options);
+  const nb::gil_scoped_acquire lock;
+  *hosts_ = nb::cast<int>(training_.attr("hosts"));
+  return backend;
 }
 
 }  // namespace consim::python

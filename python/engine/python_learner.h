@@ -101,6 +101,8 @@ class PythonLearner final : public models::ModelLearner {
   /// counters.
   std::optional<std::uint64_t> counting_fingerprint_;
   sim::Library library_;
+  /// NodeModels::hosts, which is known only once `make_backend` has the number of workers.
+  std::shared_ptr<int> hosts_ = std::make_shared<int>(0);
 };
 
 }  // namespace consim::python

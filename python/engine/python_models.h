@@ -9,6 +9,7 @@
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -29,9 +30,10 @@ inline std::string string_of(const nb::object& bytes) {
 
 class PythonModels final : public sim::NodeModels {
  public:
-  PythonModels(nb::object nodes, int hosts) : nodes_(std::move(nodes)), hosts_(hosts) {}
+  PythonModels(nb::object nodes, std::shared_ptr<const int> hosts)
+      : nodes_(std::move(nodes)), hosts_(std::move(hosts)) {}
 
-  int hosts() const override { return hosts_; }
+  int hosts() const override { return *hosts_; }
   std::string attributes(sim::NodeId node) override {
     const nb::gil_scoped_acquire lock;
     return string_of(call(nodes_->attr("attributes"), node));
@@ -82,7 +84,7 @@ class PythonModels final : public sim::NodeModels {
   }
 
   HeldObject nodes_;
-  int hosts_;
+  std::shared_ptr<const int> hosts_;
 };
 
 }  // namespace consim::python

@@ -4,11 +4,13 @@ import itertools
 import os
 import pathlib
 import queue
+import socket
 import tempfile
 import unittest
 import warnings
 from unittest import mock
 
+import numpy
 import torch
 from environment import forks
 from torch import nn
@@ -16,7 +18,7 @@ from torch.nn import functional as F
 
 import consim
 from consim import _engine
-from consim._gradients import parallelism
+from consim._gradients import parallelism, processes
 from consim._gradients.worker import Worker
 from consim._state import mapped_rows
 
@@ -29,6 +31,14 @@ SCENARIO = {
 }
 X = torch.randn(48, 6, generator=torch.Generator().manual_seed(0))
 DATA = X, X[:, :3].argmax(1)
+
+
+class Samples(torch.utils.data.Dataset):
+    def __len__(self):
+        return len(X)
+
+    def __getitem__(self, index):
+        return DATA[0][index], DATA[1][index]
 
 
 def run(make_model, data=DATA, **options):
@@ -101,6 +111,34 @@ class Choice(unittest.TestCase):
             file.seek(0)
             self.assertEqual(set(file.read().split()), set("0123"))
 
+    def test_a_built_in_model_forks_in_a_long_run_with_several_workers(self):
+        scenario = {**SCENARIO, "workload": {"dataset": "digits", "model": "resnet8", "batch_size": 4}}
+        for threads, expected in ((1, 0), (2, 2)):
+            with as_if_long(), mock.patch.object(processes, "Process", wraps=processes.Process) as started:
+                consim.run(scenario, threads=threads, progress=False)
+            self.assertEqual(started.call_count, expected)
+
+    def test_code_that_shares_an_array_or_a_dataset_with_the_caller_keeps_its_threads(self):
+        losses, caller = numpy.zeros((3, 4)), os.getpid()
+
+        def step(model, batch, context):
+            loss = F.cross_entropy(model(batch[0]), batch[1])
+            if model.training:
+                losses[context.step, context.node] = loss.item()
+            return loss
+
+        class Checked(Samples):
+            def __getitem__(self, index):
+                assert os.getpid() == caller
+                return super().__getitem__(index)
+
+        with as_if_long():
+            result = run(small, step=step, threads=2)
+            numpy.testing.assert_allclose(losses.mean(1), result.steps.train_loss, 1e-12)  # the order of a sum
+            self.assertEqual(bits(run(small, Checked(), threads=2)), bits(result))
+            with_callback = run(small, step=reporting_step(), threads=2, callbacks=[lambda row: None])
+            self.assertEqual(with_callback.steps.elsewhere.max(), 0)
+
     def test_a_late_change_outside_the_model_has_a_note_in_a_process(self):
         log = ["start"]
 
@@ -152,6 +190,8 @@ class LargeRows(unittest.TestCase):
             is_mapped = "consim-rows" in file_of(model.head.weight)
             return {"loss": F.cross_entropy(model(batch[0]), batch[1]), "is_mapped": float(is_mapped)}
 
+        socket.setdefaulttimeout(30)  # as downloads set it; the rows' descriptors travel through a socket
+        self.addCleanup(socket.setdefaulttimeout, None)
         for workers in ({"threads": 1}, {"processes": 2}):
             self.assertEqual(run(Large, step=step, **workers).steps.is_mapped.min(), 1, workers)
 
@@ -162,6 +202,18 @@ class LargeRows(unittest.TestCase):
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # of the view
             self.assert_as_with_copies(lambda: Large(keeps_view=True), {"threads": 1}, {"processes": 2})
+
+    def test_a_view_of_a_round_hook_keeps_the_values_that_it_replaces(self):
+        class Hooked(Large):
+            def on_round_start(self, context):
+                self.before, self.head.bias.data = self.head.bias.data, self.head.bias.data / 2
+
+            def forward(self, x):
+                return super().forward(x) + getattr(self, "before", 0)
+
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # of the view
+            self.assert_as_with_copies(Hooked, {"threads": 1}, set={"algorithm": {"kind": "fedavg", "period": 2}})
 
     def test_a_custom_optimizer_and_a_scratch_folder_work_on_them(self):
         with tempfile.TemporaryDirectory() as folder, warnings.catch_warnings():
@@ -183,13 +235,6 @@ class PlainMlp(unittest.TestCase):
         return bits(result), gradient.call_count
 
     def test_the_engine_reads_tensors_as_python_reads_a_dataset(self):
-        class Samples(torch.utils.data.Dataset):
-            def __len__(self):
-                return len(X)
-
-            def __getitem__(self, index):
-                return DATA[0][index], DATA[1][index]
-
         parts = [list(range(first, 44, 4))[::-1] for first in range(4)]
         for options in ({}, {"partition": parts}, {"set": {"workload.validation_samples": 8}}):
             with self.subTest(options=options), warnings.catch_warnings():

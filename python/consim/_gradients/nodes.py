@@ -190,7 +190,7 @@ class LocalNodes:
 
 
 class Hosts(Protocol):
-    def start_nodes(self, nodes: int) -> int: ...
+    def start_nodes(self, nodes: int) -> None: ...
 
     def host_of(self, node: int) -> Any:
         """Returns the node's LocalNodes, or an object that forwards their methods to another process."""
@@ -202,10 +202,9 @@ class Nodes:
         self._places: dict[int, int] = {}  # the node that has each owner's optimizer
         self._waiting: dict[int, bytes] = {}  # optimizers of a checkpoint before version 13
 
-    def start(self, nodes: int) -> int:
-        """Returns the number of processes among which the nodes are spread, or 0."""
+    def start(self, nodes: int) -> None:
         self._places, self._waiting = {}, {}
-        return self._hosts.start_nodes(nodes)
+        self._hosts.start_nodes(nodes)
 
     def attributes(self, node: int) -> bytes:
         return bytes(self._hosts.host_of(node).attributes(node))

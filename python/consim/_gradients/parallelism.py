@@ -1,16 +1,18 @@
 """Chooses between worker threads and worker processes. Both give bitwise the same results, so timings may decide.
 
 Threads share Python's lock, which even a step of ResNet-20 holds for a tenth of its time, and PyTorch's random
-generator. A process costs a fork, and then less in each step than the lock does. But what the user's code changes
-outside the model stays in that process, so such code keeps its threads."""
+generator. A process costs a fork, and then less in each step than the lock does. But it has its own copy of all
+objects, so code that may communicate through one keeps its threads."""
 
 from __future__ import annotations
 
 import time
 
+from consim._data.samples import UserSamples
 from consim._gradients import processes
 from consim._gradients.worker import Setup, Worker
 from consim._state.replicas import Replicas
+from consim._task.task import Task
 from consim._torch import compat
 
 _SECONDS_PER_WORKER = 1.0  # of computation; a fork and its first step take about a tenth of that
@@ -32,22 +34,26 @@ def needs_processes(replicas: Replicas) -> bool:
     return True
 
 
-def repays_processes(training: Setup, steps_per_worker: float, batch_size: int) -> bool:
-    """Whether the run is long enough for processes, and its code can't tell them from threads."""
-    replicas = training.replicas
-    if not _is_self_contained(replicas):
-        return False
-    needed, (seconds, samples) = _SECONDS_PER_WORKER / max(steps_per_worker, 1e-9), replicas.findings.fastest_step
+def is_self_contained(task: Task, replicas: Replicas) -> bool:
+    """Whether the user's code refers to nothing through which it could pass values on without a note."""
+    guards, modules = replicas.guards, replicas.first.inside.modules.values()
+    datasets = [one.reach for one in task.data.sets.values() if isinstance(one, UserSamples)]
+    return not (
+        guards.has_blind_spots
+        or any(guards.shared_changes())
+        or any(guards.of_optimizer.changes())
+        or any(one.has_handles or one.has_user_code for one in datasets)
+        or any(map(compat.is_compiled, modules))  # each process would compile it again
+    )
+
+
+def benefits_from_processes(training: Setup, steps_per_worker: float, batch_size: int) -> bool:
+    """Whether the run is long enough to repay the forks."""
+    needed = _SECONDS_PER_WORKER / max(steps_per_worker, 1e-9)
+    seconds, samples = training.replicas.findings.fastest_step
     if seconds < needed <= seconds * batch_size / samples:  # the trial's smaller batch leaves it open
         seconds = _time_of_step(training, batch_size)
     return seconds >= needed and processes.can_train_in_forks()
-
-
-def _is_self_contained(replicas: Replicas) -> bool:
-    """A writer, a queue or a connection wouldn't work in a fork, and each would compile the model again."""
-    guards, inside = replicas.guards, replicas.first.inside
-    changes_shared = any(guards.shared_changes()) or any(guards.of_optimizer.changes())
-    return not (changes_shared or guards.has_handles or any(map(compat.is_compiled, inside.modules.values())))
 
 
 def _time_of_step(training: Setup, batch_size: int) -> float:

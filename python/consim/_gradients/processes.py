@@ -18,6 +18,7 @@ import operator
 import os
 import pickle
 import signal
+import socket
 import stat
 import threading
 import traceback
@@ -80,6 +81,7 @@ def _main(connection: Connection, target: Callable[..., None], arguments: tuple[
     _close_ends()  # the fork's copies would keep the pipes open
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)  # the parent handles these
+    signals.leave_to_parent()
     connection.send("started")
     target(connection, *arguments)
 
@@ -130,6 +132,29 @@ def _try_autograd(connection: Connection) -> None:
 
 
 os.register_at_fork(after_in_child=can_train_in_forks.cache_clear)
+
+
+@contextlib.contextmanager
+def _socket_of(connection: Connection) -> Iterator[socket.socket]:
+    end = socket.socket(fileno=connection.fileno())
+    try:
+        end.setblocking(True)  # socket.setdefaulttimeout would change the connection's mode
+        yield end
+    finally:
+        end.detach()
+
+
+def _send_files(connection: Connection, descriptors: list[int]) -> None:
+    if descriptors:
+        with _socket_of(connection) as end:
+            reduction.sendfds(end, descriptors)
+
+
+def _files(connection: Connection, count: int) -> list[int]:
+    if count == 0:
+        return []
+    with _socket_of(connection) as end:
+        return reduction.recvfds(end, count)
 
 
 def _shared(size: int) -> numpy.ndarray:
@@ -218,8 +243,7 @@ class Process:
                     self._rows[i][:] = first[i]
             with contextlib.suppress(OSError):  # _receive reports why the process is gone
                 self._connection.send_bytes(pickle.dumps(request))
-                for place in places.values():
-                    reduction.send_handle(self._connection, place.descriptor, self._process.pid)
+                _send_files(self._connection, [one.descriptor for one in places.values()])
             answer, error, notes, unread, names = _receive(self._process, self._connection)
             for i in _WRITTEN.get(method, ()) if error is None else ():
                 if i not in places:
@@ -274,7 +298,7 @@ def _answer_calls(training: Training, connection: Connection, rows: Rows) -> Non
         with contextlib.ExitStack() as mappings:
             try:
                 method, count, offsets, first, others = pickle.loads(connection.recv_bytes())
-                places = {i: mapped_rows.Place(reduction.recv_handle(connection), at) for i, at in offsets.items()}
+                places = dict(zip(offsets, map(mapped_rows.Place, _files(connection, len(offsets)), offsets.values())))
             except (EOFError, OSError):
                 return
             try:

@@ -88,7 +88,7 @@ def polling(progress: Callable[[int, int], None] | None) -> Callable[[int, int],
 
 @contextlib.contextmanager
 def blocked_in_forks() -> Iterator[None]:
-    """Processes that are forked in this block never receive the signals that this process handles.
+    """Processes that are forked in this block don't receive the signals that it handles, until `leave_to_parent`.
 
     A scheduler may signal all processes of a job, and the workers have to survive until the checkpoint is saved."""
     before = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1, *_handlers()])
@@ -96,6 +96,15 @@ def blocked_in_forks() -> Iterator[None]:
         yield
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
+
+
+def leave_to_parent() -> None:
+    """In such a fork, makes those signals do nothing. A step may then install a handler of its own."""
+    signal.set_wakeup_fd(-1)
+    for number in (blocked := signal.pthread_sigmask(signal.SIG_BLOCK, [])):
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)  # unlike SIG_IGN, this doesn't pass to the programs that it starts
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, blocked)
 
 
 def _in_main_thread() -> bool:

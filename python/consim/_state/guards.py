@@ -33,7 +33,8 @@ class Guards:
         self._iterators = [(slot, one, position(one)) for slot, one in outside.iterators]
         self._set_by_callbacks: set[str] = set()
         self._names = outside.names | of_optimizer.names
-        self.has_handles = outside.has_handles or of_optimizer.has_handles
+        # Writes to a handle or to a NumPy array go unnoticed.
+        self.has_blind_spots = any(one.has_handles or one.arrays for one in (outside, of_optimizer))
         self.is_trial, self._process = True, os.getpid()
 
     def shared_changes(self) -> tuple[list[str], list[str]]:
@@ -50,14 +51,13 @@ class Guards:
 
     def after_step(self) -> None:
         changes = list(self._shared.changes())
-        kept = [one.name for one in changes if _keeps_tensor(one)]
-        names = [*self.shared_changes()[0], *kept][:3]
-        for name in names:
+        names = self.shared_changes()[0] + [one.name for one in changes if _keeps_tensor(one)]
+        for name in names[:3]:
             if name not in self._set_by_callbacks:
                 self._findings.note(_SHARED.format("a step", name))
-        for one in changes[:1] if not names and os.getpid() != self._process else ():
-            if one.name not in self._set_by_callbacks:
-                self._findings.note(f"a step changes {one.name} only in a worker process; pass processes=False")
+        for name in (names + [one.name for one in changes])[:1] if os.getpid() != self._process else ():
+            if name not in self._set_by_callbacks:
+                self._findings.note(f"a step changes {name} only in a worker process; pass processes=False")
 
     def after_update(self) -> None:
         for one in self.of_optimizer.changes():

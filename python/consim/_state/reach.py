@@ -141,6 +141,10 @@ class Reach:
         """Whether it may have objects that don't work in a forked process, such as a writer or a connection."""
         return self.has_files or bool(self.opaque)
 
+    @property
+    def has_user_code(self) -> bool:
+        return any(not is_library(one) for one in self.code)
+
     @functools.cached_property
     def named_tensors(self) -> dict[str, tuple[Slot, Tensor]]:
         return _by_name((one[0].name, one) for one in self.tensors)

@@ -119,10 +119,10 @@ class Replica:
                     self.parameters.release()
 
     @contextlib.contextmanager
-    def loaded(self, rows: Rows) -> Iterator[None]:
-        """Makes it active, with these parameters and buffers."""
+    def loaded(self, rows: Rows, writes_row: bool = False) -> Iterator[None]:
+        """Makes it active, with these parameters and buffers. Only with `writes_row` may the block change the rows."""
         with self.active():
-            if self.keeps_row or not self.parameters.map(rows.parameters):
+            if self.keeps_row or writes_row or not self.parameters.map(rows.parameters):
                 self.parameters.allocated().copy_(self._common.last_parameters.of(rows.parameters))
             self.load_state(rows.state, rows.choice.is_own)
             yield

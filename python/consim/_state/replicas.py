@@ -137,7 +137,7 @@ class Replicas:
     def call_round_hook(self, replica: Replica, rows: Rows, name: str, seed: int) -> None:
         """Updates the rows."""
         generators = [*replica.inside.generators, *self.outside.generators]
-        with self.common.turn, torch_state.seeded(seed, replica.device, generators), replica.loaded(rows):
+        with self.common.turn, torch_state.seeded(seed, replica.device, generators), replica.loaded(rows, True):
             round_hooks.call(replica, name)
             tensor_of(rows.parameters).copy_(replica.parameters.values())
             rows.state[:] = replica.state.current(rows.state)

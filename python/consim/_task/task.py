@@ -79,6 +79,7 @@ class Options:
     allows_kernels: bool = True
     threads: int | None = None  # the cores, if known; with `in_processes`, the number of processes
     requested_threads: int = 0  # the argument `threads`, if it was given
+    has_callbacks: bool = False
 
 
 def _check_parameters(model: Any) -> None:

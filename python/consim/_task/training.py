@@ -63,7 +63,7 @@ class Plan:
 
     uses_kernels: bool
     batching: choice.Batching | None
-    in_processes: bool  # in any case; a long run may choose them too
+    in_processes: bool  # whether even a short run has worker processes
 
 
 class Runner:
@@ -229,12 +229,6 @@ class Training:
 
     def use_rounds(self, rounds: _engine.Rounds) -> None:
         self._rounds = rounds
-        sets = self._runner.task.data.sets.values()
-        has_handles = any(isinstance(one, UserSamples) and one.reach.has_handles for one in sets)
-        if self._may_choose_processes and not (self.in_processes or self._has_fast_path or has_handles):
-            steps = rounds.steps * rounds.nodes / self._workers
-            with self.precision.step():
-                self.in_processes = parallelism.repays_processes(self, steps, self._settings.batch_size)
         if self.optimizer:
             epoch = len(self.batches.train) // self._settings.nodes // self._settings.batch_size
             self.optimizer.check_unit([epoch, rounds.length(0)])
@@ -258,8 +252,7 @@ class Training:
         tensors += first.findings.attribute_bytes + 4 * first.size * (4 * first.size * nodes <= _KEPT_BYTES)
         return nodes * (_MODULE_BYTES * len(first.inside.modules) + tensors * (first.device.type == "cpu"))
 
-    def start_nodes(self, nodes: int) -> int:
-        """Returns the number of processes among which the nodes are spread, or 0."""
+    def start_nodes(self, nodes: int) -> None:
         self._pool.close()
         self.replicas.common.spare_rows.clear()
         self.replicas.common.rounds = self._rounds
@@ -267,21 +260,22 @@ class Training:
         self._pool.hosts = min(nodes, self._workers)
         self.replicas.common.keeps_rows = 4 * self.replicas.first.size * nodes <= _KEPT_BYTES
         self.local_nodes = LocalNodes(self.replicas, self.precision, self.optimizer, self._runner.client_state)
+
+    @property
+    def hosts(self) -> int:
+        """The number of processes among which the nodes are spread, or 0."""
         return self._pool.hosts if self.in_processes else 0
 
     def host_of(self, node: int) -> Any:
         is_local = self._only_worker or not self.in_processes
         return self.local_nodes if is_local else self._pool.process(node % self._pool.hosts)
 
-    def make_backend(self, host: Any, nodes: int) -> Backend | None:
+    def make_backend(self, host: Any, nodes: int, workers: int) -> Backend | None:
         """Returns None if the host does all the work. `nodes` is the number of nodes that can share calls."""
         runner, plan = self._runner, self._plan
         batching = plan.batching if plan.batching and nodes >= plan.batching.min_nodes else None
         if not (self._holds_rows or batching):
-            self.shares_process = self._workers > 1 and not self.in_processes
-            runner.is_parallel = self._workers > 1 or self.in_processes
-            if self.in_processes and self.replicas.maps_rows:
-                self._start_processes(min(self._workers, self._rounds.nodes if self._rounds else 1))
+            self._start_workers(workers)
             return None
         if plan.in_processes or runner.options.requested_threads > self.threads_per_gradient:
             name = "processes" if plan.in_processes else "threads"
@@ -294,12 +288,29 @@ class Training:
             self.optimizer.store_buffers = backend.gradients.store_buffers
         return backend
 
-    def _start_processes(self, count: int) -> None:
-        """A later fork would keep its own copy of the engine's averaged model, once that changes."""
-        heap.release()
-        for index in range(count):
-            self._pool.process(index)
-        heap.keep_freed_blocks()  # this process computes no more steps
+    def _start_workers(self, workers: int) -> None:
+        runner, nodes = self._runner, self._rounds.nodes if self._rounds else 1
+        if runner.options.in_processes is None:
+            self.in_processes = workers > 1 and (self._plan.in_processes or self._prefers_processes(workers))
+        self.shares_process = workers > 1 and not self.in_processes
+        runner.is_parallel = self._workers > 1 or self.in_processes
+        if self.in_processes and self.replicas.maps_rows:
+            heap.release()
+            for index in range(min(workers, nodes)):  # a later fork would keep a copy of the engine's averaged model
+                self._pool.process(index)
+            heap.keep_freed_blocks()  # this process computes no more steps
+
+    def _prefers_processes(self, workers: int) -> bool:
+        runner, rounds = self._runner, self._rounds
+        if rounds is None or self._has_fast_path:
+            return False
+        # A callback may change the data, or whatever else the steps read.
+        is_custom = not runner.is_built_in
+        if is_custom and (runner.options.has_callbacks or not parallelism.is_self_contained(runner.task, self.replicas)):
+            return False
+        with self.precision.step():
+            steps = rounds.steps * rounds.nodes / workers
+            return parallelism.benefits_from_processes(self, steps, self._settings.batch_size)
 
     def make_worker(self) -> Worker | processes.ProcessWorker:
         return self._only_worker or (self._pool.make_worker() if self.in_processes else self.make_local_worker())
@@ -338,7 +349,8 @@ class Training:
         batching = None
         if options.allows_kernels and (self._holds_rows or suits_cpu):
             batching = choice.find_batching(self, settings.batch_size, settings.nodes, self._holds_rows)
-        in_processes = options.in_processes or (self._may_choose_processes and parallelism.needs_processes(self.replicas))
+        may_choose = options.in_processes is None and self._workers > 1 and not self._holds_rows
+        in_processes = options.in_processes or (may_choose and parallelism.needs_processes(self.replicas))
         if in_processes and not processes.can_train_in_forks():
             runner.findings.note(
                 "processes has no effect, since this PyTorch can't train in forks; threads are used instead"
@@ -351,10 +363,6 @@ class Training:
         if first.device.type != "cpu" or self.threads_per_gradient > 1 or not self.precision.is_float32:
             return False
         return kernels.suit(first.model) or (self.micro_batch_size is None and PlainMlp.of(first) is not None)
-
-    @property
-    def _may_choose_processes(self) -> bool:
-        return self._runner.options.in_processes is None and self._workers > 1 and not self._holds_rows
 
     @property
     def _has_fast_path(self) -> bool:

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
+#include <cstdint>
+#include <type_traits>
 
 #include "base/check.h"
 #include "sim/learning/operations/vector_clones.h"
@@ -129,12 +132,12 @@ CONSIM_VECTOR_CLONES void combine_cloned(std::span<float> out, Terms<float> term
 CONSIM_VECTOR_CLONES void average_cloned(std::span<float> out, std::span<const float* const> rows) {
   average_any(out, rows);
 }
-CONSIM_WIDE_VECTOR_CLONES double fold_cloned(std::span<const float> x, std::span<double> mean,
-                                             double reciprocal) {
+CONSIM_VECTOR_CLONES double fold_cloned(std::span<const float> x, std::span<double> mean,
+                                        double reciprocal) {
   return fold_any(x, mean, reciprocal);
 }
-CONSIM_WIDE_VECTOR_CLONES double squared_distance_cloned(std::span<const float> a,
-                                                         std::span<const float> b) {
+CONSIM_VECTOR_CLONES double squared_distance_cloned(std::span<const float> a,
+                                                    std::span<const float> b) {
   return squared_distance_any(a, b);
 }
 CONSIM_VECTOR_CLONES double squared_distance_cloned(std::span<const float> a,
@@ -157,9 +160,51 @@ CONSIM_VECTOR_CLONES double squared_distance_cloned(std::span<const double> a,
   return squared_distance_any(a, b);
 }
 
+// The compiler leaves half of an AVX-512 register unused in the loops above, which makes a fold
+// take 1.4 times as long. These versions have the same lanes, and so the same bits.
+#ifdef __x86_64__
+#define CONSIM_AVX512 [[gnu::target("avx512f")]]
+bool has_avx512(std::size_t columns) {
+  return columns % kLanes == 0 && __builtin_cpu_supports("avx512f");
+}
+#else
+#define CONSIM_AVX512
+bool has_avx512(std::size_t) { return false; }
+#endif
+
+using LaneVector =
+    double __attribute__((vector_size(8 * kLanes), aligned(alignof(double)), may_alias));
+
+CONSIM_AVX512 [[gnu::always_inline]] inline LaneVector widened(const float* x) {
+  constexpr std::size_t kAhead = 256;  // the CPU's own prefetching stops at each page
+  __builtin_prefetch(std::bit_cast<const void*>(std::bit_cast<std::uintptr_t>(x) + 4 * kAhead));
+  return LaneVector{x[0], x[1], x[2], x[3], x[4], x[5], x[6], x[7]};
+}
+
+CONSIM_AVX512 double fold_wide(std::span<const float> x, double* mean, double reciprocal) {
+  LaneVector sums{};
+  for (std::size_t c = 0; c < x.size(); c += kLanes) {
+    LaneVector& means = *reinterpret_cast<LaneVector*>(mean + c);
+    const LaneVector value = widened(&x[c]), before = value - means;
+    const LaneVector after = means + before * reciprocal;
+    means = after;
+    sums += before * (value - after);
+  }
+  return sum_lanes(std::bit_cast<std::array<double, kLanes>>(sums));
+}
+
+CONSIM_AVX512 double squared_distance_wide(std::span<const float> a, const float* b) {
+  LaneVector sums{};
+  for (std::size_t c = 0; c < a.size(); c += kLanes) {
+    const LaneVector difference = widened(&a[c]) - widened(b + c);
+    sums += difference * difference;
+  }
+  return sum_lanes(std::bit_cast<std::array<double, kLanes>>(sums));
+}
+
 }  // namespace
 
-CONSIM_WIDE_VECTOR_CLONES double measured_square(std::span<const float> x) {
+CONSIM_VECTOR_CLONES double measured_square(std::span<const float> x) {
   return sum_columns(x.size(), [values = x.data()](std::size_t c) {
     return static_cast<double>(values[c]) * static_cast<double>(values[c]);
   });
@@ -178,11 +223,15 @@ void average(std::span<T> out, std::span<const T* const> rows) {
 
 template <class T>
 double fold(std::span<const T> x, std::span<double> mean, double reciprocal) {
+  if constexpr (std::is_same_v<T, float>)
+    if (has_avx512(x.size())) return fold_wide(x, mean.data(), reciprocal);
   return fold_cloned(x, mean, reciprocal);
 }
 
 template <class T>
 double squared_distance(std::span<const T> a, std::span<const T> b) {
+  if constexpr (std::is_same_v<T, float>)
+    if (has_avx512(a.size())) return squared_distance_wide(a, b.data());
   return squared_distance_cloned(a, b);
 }
 

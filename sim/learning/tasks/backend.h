@@ -34,6 +34,7 @@ struct BackendOptions {
   bool folds_in_order = false;
   /// Returns the owner of the samples that a node trains on: the node itself, or its client.
   std::function<NodeId(BatchPlace)> owner = [](BatchPlace place) { return place.node; };
+  int workers = 1;  ///< local threads that compute gradients if there is no backend
 };
 
 class Backend : public RowMirror {

@@ -25,6 +25,11 @@ int assistants(const Store& store, const Threads& threads) {
   return threads.own * (store.threads_per_update - 1);
 }
 
+BackendOptions for_threads(BackendOptions options, const Threads& threads) {
+  options.workers = threads.own;
+  return options;
+}
+
 }  // namespace
 
 TensorWork::TensorWork(const Learner& what, const Threads& threads, const Storage& storage,
@@ -32,7 +37,7 @@ TensorWork::TensorWork(const Learner& what, const Threads& threads, const Storag
     : learner(what),
       is_stopped(threads.is_stopped),
       store(what, storage),
-      backend_(what.make_backend(store, options)),
+      backend_(what.make_backend(store, for_threads(options, threads))),
       own_threads_(backend_ ? 1 : threads.own),
       workspaces_(workspaces(what, backend_ ? Threads(1, {}, is_stopped) : threads)),
       executor_(backend_ ? 1 : static_cast<int>(workspaces_.size()) + assistants(store, threads),
