@@ -1,11 +1,12 @@
 """Peak memory and speed of runs with a large custom model, each in a process of its own.
 
-    PYTHONPATH=build/release/python python3 bench/memory.py [copies] [peer]
+    PYTHONPATH=build/release/python python3 bench/memory.py [copies] [peer] [short]
 
 copies  Peak memory, in copies of an MLP with 10 million parameters, for three runs with two threads and default keys.
 peer    DiLoCo with a GPT-2 of 16 million parameters on four nodes, beside a plain PyTorch loop with fused AdamW. Both
         use two threads and evaluate two sequences, but no training samples. Otherwise, consim measures and records as
         by default. Needs transformers.
+short   The same for ten steps without dropout, in which the set-up counts for more.
 
 Memory is the peak above that after the imports, so it includes the caller's own model. It is the proportional set size
 of the process and its workers, which counts shared pages once, sampled in a separate run that isn't timed.
@@ -30,7 +31,8 @@ from torch import Tensor, nn
 
 import consim
 
-PERIOD, NODES, STEPS = 5, 4, 30
+PERIOD, NODES = 5, 4
+PEERS = {"peer": (30, 0.1), "short": (10, 0.0)}  # steps and dropout
 ADAMW = {"kind": "adamw", "learning_rate": 1e-3}
 DILOCO = {"kind": "diloco", "period": PERIOD}
 
@@ -56,11 +58,11 @@ def _field(file: pathlib.Path, name: str) -> int:
 class Measured(NamedTuple):
     model_bytes: int
     memory_before: int
-    seconds_per_step: float = 0
+    seconds: float = 0
 
     @staticmethod
     def of(model: nn.Module, before: int, seconds: float = 0) -> Measured:
-        return Measured(4 * sum(one.numel() for one in model.parameters()), before, seconds / STEPS)
+        return Measured(4 * sum(one.numel() for one in model.parameters()), before, seconds)
 
 
 def load_libraries() -> None:
@@ -81,28 +83,29 @@ def mlp(nodes: int, keys: dict[str, Any]) -> Measured:
     return Measured.of(model, before)
 
 
-def gpt2() -> tuple[nn.Module, Tensor, int]:
+def gpt2(steps: int, dropout: float) -> tuple[nn.Module, Tensor, int]:
     """Returns the model, its tokens, and the memory in use before both."""
     from transformers import GPT2Config, GPT2LMHeadModel
 
     load_libraries()
     before = memory_of(os.getpid())
-    model = GPT2LMHeadModel(GPT2Config(n_layer=4, n_embd=256, n_head=4, use_cache=False))
-    return model, torch.randint(50257, (NODES * STEPS * 2, 65)), before
+    rates: dict[str, Any] = dict.fromkeys(["resid_pdrop", "embd_pdrop", "attn_pdrop"], dropout)
+    model = GPT2LMHeadModel(GPT2Config(n_layer=4, n_embd=256, n_head=4, use_cache=False, **rates))
+    return model, torch.randint(50257, (NODES * steps * 2, 65)), before
 
 
 def next_token_loss(outputs: Any, targets: Tensor) -> Tensor:
     return F.cross_entropy(outputs.logits.flatten(0, 1), targets.flatten())
 
 
-def with_consim() -> Measured:
-    model, tokens, before = gpt2()
+def with_consim(steps: int, dropout: float) -> Measured:
+    model, tokens, before = gpt2(steps, dropout)
     scenario = {
         "topology": {"family": "complete", "nodes": NODES},
         "workload": {"batch_size": 2},
         "algorithm": DILOCO,
         "optimizer": ADAMW,
-        "run": {"steps": STEPS, "train_samples_evaluated": 0},
+        "run": {"steps": steps, "train_samples_evaluated": 0},
     }
     train, test = (tokens[:, :-1], tokens[:, 1:]), (tokens[:2, :-1], tokens[:2, 1:])
     begin = time.perf_counter()
@@ -110,8 +113,8 @@ def with_consim() -> Measured:
     return Measured.of(model, before, time.perf_counter() - begin)
 
 
-def with_plain_loop() -> Measured:
-    model, tokens, before = gpt2()
+def with_plain_loop(steps: int, dropout: float) -> Measured:
+    model, tokens, before = gpt2(steps, dropout)
     torch.set_num_threads(2)
     begin = time.perf_counter()
     nodes = [copy.deepcopy(model) for _ in range(NODES)]
@@ -150,9 +153,9 @@ def peak_copies(function: Callable[..., Measured], *arguments: Any) -> float:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("parts", nargs="*", default=["copies", "peer"])
+    parser.add_argument("parts", nargs="*", default=["copies", *PEERS])
     parts = parser.parse_args().parts
-    if unknown := set(parts) - {"copies", "peer"}:
+    if unknown := set(parts) - {"copies", *PEERS}:
         parser.error(f"unknown parts: {sorted(unknown)}")
     if "copies" in parts:
         print(f"{'run':<24}{'state':>6}{'peak':>7}")
@@ -162,11 +165,12 @@ def main() -> None:
             ("8 nodes, DiLoCo, AdamW", 26, 8, {"optimizer": ADAMW, "algorithm": DILOCO}),
         ]:
             print(f"{name:<24}{state:>6}{peak_copies(mlp, nodes, keys):>7.1f}", flush=True)
-    if "peer" in parts:
+    for part in (one for one in PEERS if one in parts):
         sides = with_plain_loop, with_consim
-        seconds, copies = [alone(one).seconds_per_step for one in sides], [peak_copies(one) for one in sides]
+        seconds = [alone(one, *PEERS[part]).seconds for one in sides]
+        copies = [peak_copies(one, *PEERS[part]) for one in sides]
         for name, size, duration in zip(("plain loop", "consim"), copies, seconds):
-            print(f"{name:<12}{size:>6.1f} copies{duration:>7.2f} s per step")
+            print(f"{part:<7}{name:<12}{size:>6.1f} copies{duration:>7.1f} s")
         speed = seconds[0] / seconds[1]
         print(f"consim has {speed:.2f} times the speed, and {copies[1] / copies[0]:.2f} times the memory")
 

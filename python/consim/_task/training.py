@@ -190,12 +190,11 @@ class Training:
                 self.batches = Batches(task.data, settings, findings.note)
             self.replicas = runner.replicas_for(_loss_for(task, settings, findings))
             self._largest_parameter = max(map(size_of, self.replicas.first.parameters.tensors))
-            heap.keep_freed_blocks(self._largest_parameter)
             self.shared_generators = runner.shared_generators()
             recipe = task.optimizer
             self.optimizer = Optimizer(recipe, self.replicas, runner.learning_rate, threads) if recipe else None
             self._holds_rows = choice.holds_rows(runner.options.backend, self.replicas.first)
-            with task.train.unopened():
+            with task.train.unopened(), heap.without_holes(self._largest_parameter):
                 self._plan = runner.plan = self._choose_plan(settings)
         self.uses_kernels, self.in_processes, self._reserved = self._plan.uses_kernels, self._plan.in_processes, 0
         if self.optimizer:
@@ -298,7 +297,6 @@ class Training:
             heap.release()
             for index in range(min(workers, nodes)):  # a later fork would keep a copy of the engine's averaged model
                 self._pool.process(index)
-            heap.keep_freed_blocks()  # this process computes no more steps
 
     def _prefers_processes(self, workers: int) -> bool:
         runner, rounds = self._runner, self._rounds
@@ -318,13 +316,12 @@ class Training:
     def make_local_worker(self) -> Worker:
         torch.get_num_threads()  # a thread's first such call resets it to the last count that any thread has set
         torch.set_num_threads(self.threads_per_gradient)  # for this thread
-        heap.keep_freed_blocks(self._largest_parameter)  # for this process
         with self.precision.step(), self.replicas.common.turn:
             return Worker(self)
 
     def count_work(self, samples: list[int]) -> list[Call]:
         """Lists the operators of one training step on these samples."""
-        with self._runner.task.train.unopened():
+        with self._runner.task.train.unopened(), heap.without_holes(self._largest_parameter):
             counter = Worker(self).count_work(self.replicas.initial_rows(), numpy.asarray(samples))
         for note in [] if self._runner.has_step_time else counter.notes:
             self._runner.findings.note(note)

@@ -8,14 +8,25 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+from collections.abc import Iterator
 
 _MMAP_THRESHOLD, _TRIM_THRESHOLD = -3, -1  # parameters of mallopt
 _ADAPTIVE_LIMIT, _ALL = 32 << 20, 1 << 30  # bytes; by default, glibc keeps no block above the first
 
 
-def keep_freed_blocks(largest_parameter: int = 0) -> None:
-    """Keeps all blocks, unless one parameter has so many bytes that their holes would add up to several models."""
-    _keep(_ALL if largest_parameter < _ADAPTIVE_LIMIT else min(_ALL, largest_parameter // 4), _ALL)
+def keep_freed_blocks() -> None:
+    _keep(_ALL, _ALL)
+
+
+@contextlib.contextmanager
+def without_holes(largest_parameter: int) -> Iterator[None]:
+    """Keeps no blocks near the size of a large parameter, in bytes. Each fork would fill a copy of their holes."""
+    if largest_parameter >= _ADAPTIVE_LIMIT:
+        _keep(min(_ALL, largest_parameter // 4), _ALL)
+    try:
+        yield
+    finally:
+        keep_freed_blocks()
 
 
 def restore() -> None:

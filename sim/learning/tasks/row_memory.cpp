@@ -155,13 +155,15 @@ void RowMemory::add_rows(std::byte* first, std::size_t bytes) {
 }
 
 // Small rows share a mapping, since a process may have only about 65,000. The disk space is
-// reserved first, because writing to a mapping on a full disk would kill the process.
+// reserved first, because writing to a mapping on a full disk would kill the process. Pages in
+// RAM are left to the threads that first write them.
 void RowMemory::allocate_in_file() {
   const std::size_t bytes = rounded_up(stride_, kHugePage);
   const auto end = static_cast<off_t>(file_bytes_);
-  int error = EINTR;
+  if (scratch_.empty() && ftruncate(file_, end + static_cast<off_t>(bytes)) != 0)
+    throw std::bad_alloc();
+  int error = scratch_.empty() ? 0 : EINTR;
   while (error == EINTR) error = posix_fallocate(file_, end, static_cast<off_t>(bytes));
-  if (error != 0 && scratch_.empty()) throw std::bad_alloc();
   if (error != 0)
     base::refuse_file(scratch_,
                       std::string("can't hold the state of the nodes: ") + std::strerror(error));
@@ -172,8 +174,7 @@ void RowMemory::allocate_in_file() {
 // Forked worker processes don't inherit the mapping, or they would keep a copy of every page that
 // changes later.
 std::byte* RowMemory::map(std::size_t bytes) {
-  const int of_file = scratch_.empty() ? MAP_SHARED | MAP_POPULATE : MAP_SHARED;
-  const int sharing = file_ >= 0 ? of_file : MAP_PRIVATE | MAP_ANONYMOUS;
+  const int sharing = file_ >= 0 ? MAP_SHARED : MAP_PRIVATE | MAP_ANONYMOUS;
   void* pages =
       mmap(nullptr, bytes, PROT_READ | PROT_WRITE, sharing, file_, static_cast<off_t>(file_bytes_));
   if (pages == MAP_FAILED) throw std::bad_alloc();
