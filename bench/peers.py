@@ -126,7 +126,9 @@ def in_new_process(system: System, is_custom: bool, folder: str = "") -> float:
     paths = list(filter(None, [folder, str(pathlib.Path(__file__).parent), os.environ.get("PYTHONPATH")]))
     code = f"import peers; print(peers.package(peers.{system}, {is_custom}))"
     environment = os.environ | {"PYTHONPATH": os.pathsep.join(paths)}
-    return float(subprocess.run([sys.executable, "-c", code], env=environment, stdout=subprocess.PIPE, check=True).stdout)
+    return float(
+        subprocess.run([sys.executable, "-c", code], env=environment, stdout=subprocess.PIPE, check=True).stdout
+    )
 
 
 def _token_loss(logits: Tensor, targets: Tensor) -> Tensor:

@@ -17,7 +17,7 @@ from torch.nn import functional as F
 
 from consim import _engine, networks, runs
 from consim._backend import choice
-from consim._torch import devices, torch_state
+from consim._torch import devices
 from consim.callbacks import Callback
 from consim.results import Result
 

@@ -304,7 +304,9 @@ class Training:
             return False
         # A callback may change the data, or whatever else the steps read.
         is_custom = not runner.is_built_in
-        if is_custom and (runner.options.has_callbacks or not parallelism.is_self_contained(runner.task, self.replicas)):
+        if is_custom and (
+            runner.options.has_callbacks or not parallelism.is_self_contained(runner.task, self.replicas)
+        ):
             return False
         with self.precision.step():
             steps = rounds.steps * rounds.nodes / workers

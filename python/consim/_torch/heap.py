@@ -1,7 +1,7 @@
 """Sets which freed blocks malloc keeps for reuse. It has no effect unless the C library is glibc.
 
 A block that goes back to the system costs page faults when the next step needs it again, which slows ResNet-20 by a
-quarter. But before version 2.38, glibc rarely finds a freed tensor's block large enough for the next one of that size,
+quarter. But glibc 2.36 rarely finds a freed tensor's block large enough for the next one of that size,
 so the heap grows to about twice what a step needs."""
 
 from __future__ import annotations

@@ -155,6 +155,18 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(folds_give_mean_and_spread, T, Numbers) {
     }
 }
 
+// Only floats have separate loops for AVX-512, and results must not depend on the CPU.
+BOOST_AUTO_TEST_CASE(floats_give_the_bits_of_the_same_values_as_doubles) {
+  const Rows<float> rows = random_rows<float>(5, sim::kPiece, 3);
+  Rows<double> wide;
+  for (const auto& row : rows) wide.emplace_back(row.begin(), row.end());
+  std::vector<double> mean, of_wide;
+  BOOST_TEST(fold_all(rows, mean) == fold_all(wide, of_wide));
+  BOOST_TEST((mean == of_wide));
+  BOOST_TEST(sim::squared_distance<float>(rows[0], rows[1]) ==
+             sim::squared_distance<double>(wide[0], wide[1]));
+}
+
 BOOST_AUTO_TEST_CASE_TEMPLATE(squared_distance_is_the_sum_of_squares, T, Numbers) {
   for (const std::size_t columns : kColumns) {
     const std::size_t width = std::min<std::size_t>(columns, sim::kPiece);

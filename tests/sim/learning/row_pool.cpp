@@ -1,10 +1,13 @@
 #include "sim/learning/tasks/versions.h"
 
 #include <rapidcheck.h>
+#include <unistd.h>
 
 #include <boost/test/unit_test.hpp>
 #include <map>
 #include <set>
+
+#include "sim/learning/tasks/row_owner.h"
 
 using namespace consim;
 using sim::RowId;
@@ -174,6 +177,21 @@ BOOST_AUTO_TEST_CASE(rows_that_share_huge_pages_do_not_overlap) {
   for (RowId id = 0; id < 150; ++id) fill(pool, pool.take(), mark(id, 0));
   for (RowId id = 0; id < 150; ++id) BOOST_TEST(holds(pool, id, mark(id, 0)));
   BOOST_TEST(pool.allocated() == 150u);
+}
+
+BOOST_AUTO_TEST_CASE(a_mappable_row_is_at_its_place_in_the_file) {
+  constexpr std::size_t kRowBytes = (std::size_t{2} << 20) + 4;
+  RowPool plain(kRowBytes), pool(kRowBytes);
+  BOOST_TEST(!sim::file_of_row(plain.data(plain.take())).has_value());
+  pool.make_mappable();
+  for (const int value : {7, 8, 9}) {
+    std::byte* last = pool.data(pool.take()) + kRowBytes - 1;
+    *last = static_cast<std::byte>(value);
+    const sim::FilePlace place = sim::file_of_row(last).value();
+    char stored = 0;
+    BOOST_TEST(pread(place.descriptor, &stored, 1, place.offset) == 1);
+    BOOST_TEST(int{stored} == value);
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()
