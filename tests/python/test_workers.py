@@ -139,6 +139,19 @@ class Choice(unittest.TestCase):
             with_callback = run(small, step=reporting_step(), threads=2, callbacks=[lambda row: None])
             self.assertEqual(with_callback.steps.elsewhere.max(), 0)
 
+    def test_a_metric_that_collects_predictions_keeps_its_threads_or_has_a_note(self):
+        def keep(outputs, targets):
+            kept.append(len(outputs))
+            return 0.0
+
+        kept = []
+        with self.assertWarnsRegex(UserWarning, "write to .*kept may be lost"):
+            run(small, metrics={"keep": keep}, processes=2)
+        self.assertEqual(kept, [])
+        with as_if_long():
+            run(small, metrics={"keep": keep}, threads=2)
+        self.assertEqual(set(kept), {len(X)})
+
     def test_a_late_change_outside_the_model_has_a_note_in_a_process(self):
         log = ["start"]
 

@@ -6,11 +6,13 @@ objects, so code that may communicate through one keeps its threads."""
 
 from __future__ import annotations
 
+import inspect
 import time
 
 from consim._data.samples import UserSamples
 from consim._gradients import processes
 from consim._gradients.worker import Setup, Worker
+from consim._state import reach
 from consim._state.replicas import Replicas
 from consim._task.task import Task
 from consim._torch import compat
@@ -38,13 +40,24 @@ def is_self_contained(task: Task, replicas: Replicas) -> bool:
     """Whether the user's code refers to nothing through which it could pass values on without a note."""
     guards, modules = replicas.guards, replicas.first.inside.modules.values()
     datasets = [one.reach for one in task.data.sets.values() if isinstance(one, UserSamples)]
+    metrics = map(reach.of_dataset, task.metrics.values())
     return not (
         guards.has_blind_spots
         or any(guards.shared_changes())
         or any(guards.of_optimizer.changes())
-        or any(one.has_handles or one.has_user_code for one in datasets)
+        or any(one.has_handles or one.has_user_code for one in (*datasets, *metrics))
         or any(map(compat.is_compiled, modules))  # each process would compile it again
     )
+
+
+def note_lost_output(task: Task, replicas: Replicas) -> None:
+    """Names a file of the step, or an empty container of a metric function, that processes would fill in vain."""
+    names = [slot.name for slot, file in replicas.outside.files if getattr(file, "mode", "w") not in ("r", "rb")]
+    for function in filter(inspect.isfunction, task.metrics.values()):
+        containers = reach.of_dataset(function).containers
+        names += [one.name for one in containers if len(one.holder) == 0 and type(one.holder) is not reach.Places]
+    for name in names[:1]:
+        replicas.findings.note(f"what worker processes write to {name} may be lost; pass processes=False to keep it")
 
 
 def benefits_from_processes(training: Setup, steps_per_worker: float, batch_size: int) -> bool:

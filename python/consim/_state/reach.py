@@ -131,7 +131,8 @@ class Reach:
         self.modules: dict[str, nn.Module] = {}
         self.code: list[Any] = []  # functions and classes; an inside search leaves them to the outside one
         self.names: set[Any] = set()  # the names and constants in the code that an outside search has read
-        self.refers_to_inside = self.has_files = False
+        self.files: list[tuple[Slot, Any]] = []
+        self.refers_to_inside = False
         self._inside = inside
         self._seen: dict[int, Any] = {}
         self._in_library = False
@@ -139,7 +140,7 @@ class Reach:
     @property
     def has_handles(self) -> bool:
         """Whether it may have objects that don't work in a forked process, such as a writer or a connection."""
-        return self.has_files or bool(self.opaque)
+        return bool(self.files or self.opaque)
 
     @property
     def has_user_code(self) -> bool:
@@ -225,8 +226,9 @@ class Reach:
             self.modules[slot.name] = value
             self.refers_to_inside |= any(id(one) in self._inside._seen for one in value.modules())  # type: ignore[union-attr]
         elif isinstance(value, Iterator) and is_library(type(value)):
-            self.has_files |= hasattr(value, "write")
-            if not hasattr(value, "write"):  # a log file
+            if hasattr(value, "write"):  # a log file
+                self.files.append((slot, value))
+            else:
                 self.iterators.append((slot, value))
                 self.opaque.append((slot, value))
         elif not isinstance(value, types.ModuleType):

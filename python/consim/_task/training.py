@@ -293,6 +293,8 @@ class Training:
             self.in_processes = workers > 1 and (self._plan.in_processes or self._prefers_processes(workers))
         self.shares_process = workers > 1 and not self.in_processes
         runner.is_parallel = self._workers > 1 or self.in_processes
+        if self.in_processes:
+            parallelism.note_lost_output(runner.task, self.replicas)
         if self.in_processes and self.replicas.maps_rows:
             heap.release()
             for index in range(min(workers, nodes)):  # a later fork would keep a copy of the engine's averaged model
