@@ -8,8 +8,9 @@ estimate    The speedup over one worker that 64 nodes could reach on 16 and 64 c
 
 The estimate uses CPU times per gradient, as differences between a long and a short run. With one worker, the time is
 S. With 16 workers, it is T in all processes, of which the calling process holds Python's lock for L, and the engine's
-thread runs for E. A profiling timer samples L. P cores then need max(T / P, L) + E. This ignores memory bandwidth and
-the waits for the slowest node of a step, and counts twice what the engine's thread does as one of the workers.
+thread runs for E. A profiling timer samples L. P cores then need max(T / P, L) + E, which is compared with the
+smaller of S and T, since the machine's speed varies. This ignores memory bandwidth and the waits for the slowest node
+of a step, and counts twice what the engine's thread does as one of the workers.
 """
 
 from __future__ import annotations
@@ -123,7 +124,7 @@ def estimate() -> None:
             * (1e3 / NODES / (long - short))
             for workers in (1, WORKERS)
         )
-        speedups = "".join(f"{alone / (max(total / cores, lock) + engine):11.1f}" for cores in CORES)
+        speedups = "".join(f"{min(alone, total) / (max(total / cores, lock) + engine):11.1f}" for cores in CORES)
         print(f"{name:22}{alone:8.2f}{total:8.2f}{lock:8.3f}{engine:8.3f}{speedups}", flush=True)
 
 
