@@ -2,7 +2,7 @@
 
 A block that goes back to the system costs page faults when the next step needs it again, which slows ResNet-20 by a
 quarter. But glibc 2.36 rarely finds a freed tensor's block large enough for the next one of that size,
-so the heap grows to about twice what a step needs."""
+so the heap grows well beyond what a step needs."""
 
 from __future__ import annotations
 
