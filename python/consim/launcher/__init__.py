@@ -7,11 +7,11 @@ engine only if its next action depends on time.
     _coordinator/       the launching process: coordinator, exchange (tensors), table (result rows), copies,
                         processes, interpreter, gpus (those of the host)
     _rank/              a rank: program, rank, backend, proxy, clock, seeds; and what it records: steps, losses,
-                        measurer (when), measured (what), compute, memory, declarations
+                        measurer (when), measured (what), compute, compiled, memory, declarations
     _hardware/          what a rank finds: machine, devices, streams; on a CPU also without_gpu, autocast,
                         sync_batch_norm, shard_seeds
     shared by them      context, callers, wire, sketch, replicas
-    torch_internals     the private parts of PyTorch
+    _internals/         the private parts of PyTorch
 """
 
 from __future__ import annotations

@@ -15,8 +15,8 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from consim.launcher import torch_internals
-from consim.launcher.torch_internals import changing, wrap, wrap_everywhere
+from consim.launcher._internals import dispatcher
+from consim.launcher._internals.patching import changing, wrap, wrap_everywhere
 
 # The other operators of CUDA's autocast run in float32.
 _IN_LOWER_PRECISION = frozenset(
@@ -76,17 +76,17 @@ def _active(device: str) -> str:
 def _register_rules() -> Any:
     """Returns the library of kernels, which the cache keeps alive."""
     library = torch.library.Library("aten", "IMPL")
-    on_cpu, on_gpu = (torch_internals.operators_with(f"Autocast{device}") for device in ("CPU", "CUDA"))
-    composites = torch_internals.operators_with("CompositeImplicitAutograd")
+    on_cpu, on_gpu = (dispatcher.operators_with(f"Autocast{device}") for device in ("CPU", "CUDA"))
+    composites = dispatcher.operators_with("CompositeImplicitAutograd")
     on_gpu.update({name: name.partition(".")[0] for one in _RECURRENT for name in (f"{one}.input", f"{one}.data")})
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # that kernels are overridden
         for overload, name in {**on_cpu, **on_gpu}.items():
             if overload not in on_gpu:
-                kernel = functools.partial(_run_as_given, torch_internals.operator(overload), overload in composites)
+                kernel = functools.partial(_run_as_given, dispatcher.operator(overload), overload in composites)
                 library.impl(overload, kernel, "AutocastCPU", with_keyset=True)  # type: ignore[call-arg]
             elif not (name in _IN_LOWER_PRECISION and overload in on_cpu):  # which also caches the casts of weights
-                kernel = functools.partial(_run, torch_internals.operator(overload), name)
+                kernel = functools.partial(_run, dispatcher.operator(overload), name)
                 library.impl(overload, kernel, "AutocastCPU")
         for name in _PRODUCTS if hasattr(torch.library, "get_kernel") else ():
             kernel = functools.partial(_in_float32, torch.library.get_kernel(f"aten::{name}", "CPU"), name)  # type: ignore[attr-defined]
@@ -113,7 +113,7 @@ def _run(operator: Any, name: str, *args: Any, **kwargs: Any) -> Any:
         is_wide = any(isinstance(one, Tensor) and one.dtype == torch.float32 for one in args)
     else:
         is_wide = name not in _IN_LOWER_PRECISION and name not in _RECURRENT
-    with torch_internals.without_cpu_autocast():
+    with dispatcher.without_cpu_autocast():
         if not any(isinstance(one, torch.dtype) for one in (*args, *kwargs.values())):  # an explicit type wins
             args = _cast(args, torch.float32 if is_wide else dtype)
         return operator(*args, **kwargs)
@@ -124,13 +124,13 @@ def _run_as_given(operator: Any, is_composite: bool, keys: Any, *args: Any, **kw
 
     The parts of a composite operator, such as `nll_loss` in `cross_entropy`, still follow their own rules."""
     try:
-        with contextlib.nullcontext() if is_composite else torch_internals.without_cpu_autocast():
-            return operator.redispatch(torch_internals.after_cpu_autocast(keys), *args, **kwargs)
+        with contextlib.nullcontext() if is_composite else dispatcher.without_cpu_autocast():
+            return operator.redispatch(dispatcher.after_cpu_autocast(keys), *args, **kwargs)
     except RuntimeError as error:
         if "Half" not in str(error) and "BFloat16" not in str(error):
             raise
     dtype = torch.get_autocast_dtype("cpu")  # type: ignore[attr-defined]
-    with torch_internals.without_cpu_autocast():
+    with dispatcher.without_cpu_autocast():
         result = operator(*_cast(args, torch.float32), **kwargs)
         return _cast([result], dtype)[0] if isinstance(result, Tensor) else tuple(_cast(result, dtype))
 

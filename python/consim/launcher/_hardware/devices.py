@@ -12,11 +12,13 @@ import torch
 from torch import Tensor
 from torch.distributed import fsdp
 
-from consim.launcher import torch_internals
+from consim.launcher._internals import dispatcher, gpu
+from consim.launcher._internals.dispatcher import has_memory
+from consim.launcher._internals.gpu import MOVES
+from consim.launcher._internals.patching import changing, wrap
 from consim.launcher._rank.clock import Clock
 from consim.launcher._rank.memory import is_on_host, put_on_host
 from consim.launcher.callers import constructor, is_outside_pytorch
-from consim.launcher.torch_internals import MOVES, changing, has_memory, wrap
 
 _ON_CPU = "the program asks for CUDA and runs on the CPU, where .cuda() copies only tensors that came from .cpu()"
 # What `tensor.device` returns. Moving a tensor to this very object leaves it on the GPU, unlike any other "cpu".
@@ -97,11 +99,11 @@ class Devices(torch.overrides.TorchFunctionMode):
         make = torch.Generator
         torch.Generator = constructor(make, lambda device="cpu": make(self.actual(device)))  # type: ignore[misc,assignment]
         if self.gpus:
-            torch_internals.translate_device_indices(lambda index: index if index < 0 else self._own)
-            torch_internals.select_when_initialized(lambda: self._own)
+            gpu.translate_device_indices(lambda index: index if index < 0 else self._own)
+            gpu.select_when_initialized(lambda: self._own)
             for name in ("get_rng_state", "set_rng_state"):
                 wrap(torch.cuda, name, changing(device=self.actual))
-        torch_internals.enter_everywhere(self)
+        dispatcher.enter_everywhere(self)
 
     def _for_fsdp(self, device: Any) -> Any:
         return None if device is None and self.gpus else torch.device(self.actual(device) if self.gpus else "cpu")

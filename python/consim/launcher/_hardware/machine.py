@@ -17,6 +17,7 @@ import torch.distributed as dist
 
 from consim.launcher._hardware import streams, without_gpu
 from consim.launcher._hardware.devices import Devices
+from consim.launcher._internals.patching import wrap_everywhere
 from consim.launcher._rank.clock import Clock
 from consim.launcher._rank.memory import Memory
 from consim.launcher.callers import (
@@ -27,7 +28,6 @@ from consim.launcher.callers import (
     substitute,
     substitute_everywhere,
 )
-from consim.launcher.torch_internals import wrap_everywhere
 
 Gpu = tuple[str, Any, Any]  # name, bytes and compute capability; the profile may lack the last two
 

@@ -12,7 +12,7 @@ import numpy
 import torch
 import torch.distributed as dist
 
-from consim.launcher import torch_internals
+from consim.launcher._internals import dispatcher
 
 _SEEDS, _REMEMBERED = 1 << 62, 1 << 16
 
@@ -31,7 +31,7 @@ class ShardSeeds:
     def __init__(self, device_mesh: Any, run_state_sync: bool = True) -> None:
         self._shared: Callable[[int], int] | None = None
         if run_state_sync:
-            with torch_internals.without_dispatch_modes():
+            with dispatcher.without_dispatch_modes():
                 seed = torch.initial_seed() % _SEEDS
                 dist.all_reduce(extremes := torch.tensor([seed, -seed], device="cpu"), dist.ReduceOp.MAX)
                 if int(extremes.sum()):
@@ -42,7 +42,7 @@ class ShardSeeds:
     def _distribute_region(self, spec: Any, generator: torch.Generator | None = None) -> Iterator[None]:
         places = zip(spec.mesh.get_coordinate(), spec.placements)
         shard = [index for index, placement in places if hasattr(placement, "dim")]
-        with torch_internals.without_dispatch_modes():
+        with dispatcher.without_dispatch_modes():
             drawn = int(torch.randint(_SEEDS, [], generator=generator, device="cpu"))
             state = torch.get_rng_state()
         drawn = self._shared(drawn) if self._shared and generator is None else drawn

@@ -11,7 +11,7 @@ import dataclasses
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from consim.launcher.torch_internals import wrap
+from consim.launcher._internals.patching import wrap
 
 
 class Work(Protocol):

@@ -11,12 +11,12 @@ import torch
 from torch import Tensor, nn
 from torch.distributed import device_mesh, pipelining  # type: ignore[attr-defined]
 
-from consim.launcher import torch_internals
 from consim.launcher._hardware import autocast, sync_batch_norm
 from consim.launcher._hardware.devices import Devices
 from consim.launcher._hardware.shard_seeds import ShardSeeds
+from consim.launcher._internals import gpu
+from consim.launcher._internals.patching import changing, wrap, wrap_everywhere
 from consim.launcher.callers import constructor
-from consim.launcher.torch_internals import wrap, wrap_everywhere
 
 _WITHOUT_EFFECT = ("init", "empty_cache", "ipc_collect", "set_per_process_memory_fraction")
 
@@ -24,7 +24,7 @@ _WITHOUT_EFFECT = ("init", "empty_cache", "ipc_collect", "set_per_process_memory
 def install(devices: Devices) -> dict[tuple[Any, str], Callable[..., Any]]:
     """Returns the functions that replace those of PyTorch for its callers, by module and name."""
     default, cpu = Stream(), torch.device("cpu")
-    torch_internals.use_streams_on_cpu(Stream, Event, default)
+    gpu.use_streams_on_cpu(Stream, Event, default)
     wrap(torch.cuda, "get_rng_state", lambda _, device=None: torch.get_rng_state())
     wrap(torch.cuda, "set_rng_state", lambda _, new_state, device=None: torch.set_rng_state(new_state))
     for kind in ("Float", "Double", "Half", "BFloat16", "Long", "Int", "Short", "Char", "Byte", "Bool"):
@@ -32,14 +32,14 @@ def install(devices: Devices) -> dict[tuple[Any, str], Callable[..., Any]]:
     torch.cuda.Stream = constructor(torch.cuda.Stream, Stream, Stream)  # type: ignore[misc,assignment]
     wrap(Tensor, "pin_memory", lambda _, tensor, *args, **kwargs: tensor)
     wrap(Tensor, "record_stream", lambda *args: None)
-    wrap(pipelining.PipelineStage, "__init__", torch_internals.changing(device=lambda _: cpu))
-    on_cpu = torch_internals.changing(device_type=lambda name: devices.actual(name) and "cpu")
+    wrap(pipelining.PipelineStage, "__init__", changing(device=lambda _: cpu))
+    on_cpu = changing(device_type=lambda name: devices.actual(name) and "cpu")
     wrap_everywhere(device_mesh, "init_device_mesh", on_cpu)
     wrap(device_mesh.DeviceMesh, "__init__", on_cpu)
     wrap(nn.SyncBatchNorm, "forward", sync_batch_norm.forward)
-    torch_internals.allow_gpu_features_on_cpu()
-    torch_internals.use_tracker(ShardSeeds, devices.replaces_cuda)
-    torch_internals.checkpoint_as_on_gpu(devices.replaces_cuda)
+    gpu.allow_gpu_features_on_cpu()
+    gpu.use_tracker(ShardSeeds, devices.replaces_cuda)
+    gpu.checkpoint_as_on_gpu(devices.replaces_cuda)
     autocast.install(devices.replaces_cuda)
     warnings.filterwarnings("ignore", ".*(CUDA is not available|'pin_memory' argument is set)")  # the run has a note
 
@@ -57,7 +57,7 @@ def install(devices: Devices) -> dict[tuple[Any, str], Callable[..., Any]]:
     for module in (torch.cuda, torch.accelerator):  # type: ignore[attr-defined]
         answers[module, "current_stream"], answers[module, "set_stream"] = (
             current_stream,
-            torch_internals.set_cpu_stream,
+            gpu.set_cpu_stream,
         )
     answers[torch.cuda, "stream"] = torch.cpu.stream  # type: ignore[attr-defined]
     answers.update({(torch.cuda.nvtx, name): lambda *args, **kw: 0 for name in ("range_push", "range_pop", "mark")})
@@ -95,11 +95,11 @@ class Stream:
 
     def __enter__(self) -> Stream:
         self._outer.append(current_stream())
-        torch_internals.set_cpu_stream(self)
+        gpu.set_cpu_stream(self)
         return self
 
     def __exit__(self, *error: Any) -> None:
-        torch_internals.set_cpu_stream(self._outer.pop())
+        gpu.set_cpu_stream(self._outer.pop())
 
     def record_event(self, event: Any = None) -> Any:
         event = event or Event()

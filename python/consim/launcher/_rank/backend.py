@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 import torch.distributed as dist
 from torch import Tensor
 
-from consim.launcher import torch_internals
 from consim.launcher._coordinator.exchange import ANY_SOURCE
+from consim.launcher._internals import c10d
 from consim.launcher._rank.proxy import Proxy
 from consim.launcher._rank.rank import Rank, Work
 from consim.launcher.wire import Block, Collective, Group, Spec, Timing
@@ -27,7 +27,7 @@ class Member(NamedTuple):
     proxy: Proxy
 
 
-class SimulatedGroup(torch_internals.ProcessGroup):
+class SimulatedGroup(c10d.ProcessGroup):
     """Expresses each collective by the blocks that the rank contributes and receives (`exchange._sources`).
 
     As in PyTorch, a collective takes either lists and options, or single tensors followed by `root`, `op` and
@@ -40,7 +40,7 @@ class SimulatedGroup(torch_internals.ProcessGroup):
 
     @functools.cached_property
     def _is_nccl(self) -> bool:
-        return "nccl" in torch_internals.backend_of(self)
+        return "nccl" in c10d.backend_of(self)
 
     def _timing(self, tensors: Tensors, is_collective: bool = True) -> Timing:
         """The engine can delay a collective until others have ended. For anything else, the rank itself waits."""
@@ -62,7 +62,7 @@ class SimulatedGroup(torch_internals.ProcessGroup):
         self._on_send(inputs, outputs if (operation, name) == ("all_reduce", "SUM") else ())
         with self._own.meter.paused():
             if name == "PREMUL_SUM":
-                name, inputs = "SUM", [one.detach() * torch_internals.premultiplier(reduction) for one in inputs]
+                name, inputs = "SUM", [one.detach() * c10d.premultiplier(reduction) for one in inputs]
             blocks = [self._own.block_of(one) for one in inputs]
         specs = [Spec(one.dtype, one.shape) for one in outputs]
         call = Collective(operation, root, name, blocks, specs, self._timing(inputs or outputs))

@@ -16,8 +16,8 @@ from consim import _engine
 from consim._cost import operators
 from consim._cost.unwritten import Unwritten
 from consim._torch import compat
-from consim.launcher import torch_internals
 from consim.launcher._hardware.streams import Streams
+from consim.launcher._internals import dispatcher, gpu, training
 from consim.launcher._rank.memory import Memory, is_on_host
 
 CACHED_CALLS = 1 << 16
@@ -140,7 +140,7 @@ class CountedTime(Meter):
         super().__init__()
         self._unwritten = unwritten
         self._host = self._device = 0.0
-        torch_internals.use_foreach_on_cpu()
+        gpu.use_foreach_on_cpu()
         memory.install()
         self._counter = _Counter(self, time_of, memory)
         self._counter.__enter__()  # until the process ends
@@ -173,7 +173,7 @@ class CountedTime(Meter):
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
-        with torch_internals.without_dispatch_modes(), self._unwritten or contextlib.nullcontext():
+        with dispatcher.without_dispatch_modes(), self._unwritten or contextlib.nullcontext():
             yield
 
     def compiled(self) -> contextlib.AbstractContextManager[Any]:
@@ -195,19 +195,19 @@ class _Compiled:
 
     @contextlib.contextmanager
     def region(self) -> Iterator[None]:
-        first, self._depth = torch_internals.next_node_number(), self._depth + 1
+        first, self._depth = training.next_node_number(), self._depth + 1
         try:
             yield
         finally:
             self._depth -= 1
-            last = torch_internals.next_node_number()
-            if self._depth == 0 and last > first and not torch_internals.is_in_backward():
+            last = training.next_node_number()
+            if self._depth == 0 and last > first and not training.is_in_backward():
                 self._bounds += first, last
 
     def is_active(self) -> bool:
         if self._depth or not self._bounds:
             return self._depth > 0
-        return bisect.bisect(self._bounds, torch_internals.node_number()) % 2 == 1
+        return bisect.bisect(self._bounds, training.node_number()) % 2 == 1
 
     def forget_earlier(self) -> None:
         """Keeps enough for a forward pass that has preceded the end of a step."""
@@ -234,7 +234,7 @@ class _Counter(operators.Counter):
             self._meter.add(*self._time_of(calls))
 
     def _mode(self, name: str, tensors: list[Tensor]) -> operators.Mode:
-        precision = max(super()._mode(name, tensors).precision, operators.TF32 * torch_internals.allows_tf32(name))
+        precision = max(super()._mode(name, tensors).precision, operators.TF32 * gpu.allows_tf32(name))
         return operators.Mode(precision, self.has_autocast, self.compiled.is_active())
 
     def _saved(self, tensors: list[Tensor]) -> list[Any]:
@@ -255,10 +255,10 @@ class _Counter(operators.Counter):
         return super().__torch_dispatch__(function, types, args, kwargs)
 
     def _count(self, function: Any, args: Any, kwargs: Any, result: Any) -> None:
-        if _is_free(function) or (function in _BUCKET_COPIES and torch_internals.is_moving_gradients()):
+        if _is_free(function) or (function in _BUCKET_COPIES and training.is_moving_gradients()):
             return
         self.flush()
-        with torch_internals.without_function_modes():
+        with dispatcher.without_function_modes():
             if function is _COPY and is_on_host(args[0]) != is_on_host(args[1]):
                 return self.calls.append(_transfer(args[0].nbytes))
             is_squared, is_in_optimizer = len(args) > 1 and args[0] is args[1], self._meter.is_in_optimizer
@@ -286,7 +286,7 @@ def _transfer(size: int) -> operators.Call:
 @functools.cache
 def _allows_tf32(function: Any) -> Callable[[], bool]:
     name = function.name().partition(".")[0]
-    return functools.partial(torch_internals.allows_tf32, name) if _engine.is_canonical(name) else bool
+    return functools.partial(gpu.allows_tf32, name) if _engine.is_canonical(name) else bool
 
 
 @functools.cache

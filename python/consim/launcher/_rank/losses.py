@@ -9,7 +9,8 @@ import torch
 from torch import Tensor
 from torch.distributed.fsdp.sharded_grad_scaler import ShardedGradScaler
 
-from consim.launcher import torch_internals
+from consim.launcher._internals import training
+from consim.launcher._internals.patching import wrap
 from consim.launcher._rank.measurer import unobserved
 from consim.launcher._rank.rank import Rank
 
@@ -33,7 +34,7 @@ class Losses:
         self._uses_scaler = self._is_divided = False
         self.clear()
         for scaler in (torch.amp.GradScaler, ShardedGradScaler):  # type: ignore[attr-defined]
-            torch_internals.wrap(scaler, "scale", self._scale)
+            wrap(scaler, "scale", self._scale)
 
     def clear(self) -> None:
         self.passes = 0
@@ -52,7 +53,7 @@ class Losses:
             scales = (node.metadata.get(_SCALE) for node in nodes if self._uses_scaler)
             self._values.append(float(roots[0].detach()) / next(filter(None, scales), 1.0))
             if self._counts:
-                divisors = torch_internals.scalar_divisors(roots[0].grad_fn)
+                divisors = training.scalar_divisors(roots[0].grad_fn)
                 self._is_divided |= any(float(one.detach()) in divisors for one in self._counts)
 
     def total(self) -> float | None:

@@ -13,8 +13,9 @@ from torch import Tensor, nn
 
 from consim import _engine
 from consim._cost import unwritten
-from consim.launcher import sketch, torch_internals
+from consim.launcher import sketch
 from consim.launcher._coordinator.table import Measure
+from consim.launcher._internals import dispatcher, training
 from consim.launcher.replicas import Evidence
 from consim.launcher.wire import Block
 
@@ -48,7 +49,7 @@ class Declared:
         if not isinstance(self.model, nn.Module):
             return self.model or []
         named = {name: one for name, one in self.model.named_parameters() if one.requires_grad}
-        self._shards.update({name: one for name, one in named.items() if torch_internals.is_sharded(one)})
+        self._shards.update({name: one for name, one in named.items() if training.is_sharded(one)})
         return [self._shards.get(name, one) for name, one in named.items()]
 
     def caveat(self) -> str:
@@ -98,7 +99,7 @@ def inferred(leaves: dict[int, Tensor], updated: Sequence[list[Tensor]], module:
     inner = [ones for ones in updated if any(id(one) in leaves for one in ones)]
     lists = [[one for one in ones if one.requires_grad] for ones in inner] or updated[:1]
     optimized = list({id(one): one for ones in lists for one in ones}.values())
-    if any(map(torch_internals.is_sharded, optimized)):
+    if any(map(training.is_sharded, optimized)):
         return optimized
     if not read and not any(id(one) in leaves for one in optimized):
         read = list(leaves.values())
@@ -111,18 +112,18 @@ def inferred(leaves: dict[int, Tensor], updated: Sequence[list[Tensor]], module:
 
 def without_placeholders(parameters: list[Tensor], leaves: dict[int, Tensor]) -> list[Tensor]:
     """Drops empty parameters, except those that the step has differentiated, which a library has emptied since."""
-    return [one for one in parameters if one.numel() or id(one) in leaves or torch_internals.is_sharded(one)]
+    return [one for one in parameters if one.numel() or id(one) in leaves or training.is_sharded(one)]
 
 
 def has_values(tensor: Tensor) -> bool:
     """Whether a tensor's elements can be read. Libraries that shard a model empty its parameters between uses."""
-    is_plain = tensor.layout == torch.strided and not tensor.is_meta and torch_internals.has_memory(tensor)
+    is_plain = tensor.layout == torch.strided and not tensor.is_meta and dispatcher.has_memory(tensor)
     return is_plain and tensor.numel() > 0 and tensor.untyped_storage().data_ptr() != 0  # type: ignore[attr-defined]
 
 
 def checksums(tensors: Iterable[Tensor]) -> dict[int, int]:
     """Returns a checksum of each readable tensor by its id, since updates through `.data` leave no other trace."""
-    shards = {id(one): torch_internals.local_shard(one) for one in tensors}
+    shards = {id(one): training.local_shard(one) for one in tensors}
     readable = {key: shard for key, shard in shards.items() if has_values(shard)}
     return {key: unwritten.last_write(shard) or zlib.crc32(Block.of(shard).data) for key, shard in readable.items()}
 
@@ -130,7 +131,7 @@ def checksums(tensors: Iterable[Tensor]) -> dict[int, int]:
 def size_of(tensors: Iterable[Tensor]) -> int:
     """Returns the bytes of the tensors, with all shards of a DTensor, or 0 if some are shards of an unknown whole."""
     tensors = list(tensors)
-    is_known = all(hasattr(one, "placements") or not torch_internals.is_sharded(one) for one in tensors)
+    is_known = all(hasattr(one, "placements") or not training.is_sharded(one) for one in tensors)
     return is_known * sum(one.numel() * one.element_size() for one in tensors)
 
 
@@ -146,14 +147,14 @@ def _is_repeated(parameter: Any, replicas: Sequence[int]) -> bool:
 
 def measure(parameters: Sequence[Tensor], replicas: Sequence[int] | None) -> Measure:
     """Summarizes the parameters. Shards without declared replicas are only checked for non-finite values."""
-    shards = [torch_internals.local_shard(one).detach() for one in parameters]
+    shards = [training.local_shard(one).detach() for one in parameters]
     if replicas:  # the groups' squared distances add up, so only one of them may count each part
         shards = [one * 0 if _is_repeated(whole, replicas) else one for whole, one in zip(parameters, shards)]
     readable, sizes = list(filter(has_values, shards)), tuple(one.numel() for one in parameters)
     is_complete = bool(readable) and (
         all(has_values(one) or one.numel() == 0 for one in shards)
         if replicas
-        else len(readable) == len(shards) and not any(map(torch_internals.is_sharded, parameters))
+        else len(readable) == len(shards) and not any(map(training.is_sharded, parameters))
     )
     if not is_complete:
         return Measure(sizes, None, all(bool(one.isfinite().all()) for one in readable), _SHARDED)
@@ -171,7 +172,7 @@ class Witness:
 
     def on_send(self, tensors: Sequence[Tensor]) -> None:
         large = [one for one in tensors if one.numel() > 1]
-        self._sends_activations |= bool(large) and torch_internals.is_in_custom_function()
+        self._sends_activations |= bool(large) and training.is_in_custom_function()
         self._sent = [*self._sent[-100:], *(one.grad_fn for one in large if one.grad_fn is not None)]
 
     def on_backward(self, leaves: Iterable[Tensor], nodes: Sequence[Any]) -> None:

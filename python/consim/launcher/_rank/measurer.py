@@ -12,8 +12,8 @@ from collections.abc import Iterator
 
 from torch import Tensor
 
-from consim.launcher import torch_internals
 from consim.launcher._coordinator.table import Measure
+from consim.launcher._internals import dispatcher
 from consim.launcher._rank import measured
 from consim.launcher._rank.rank import Rank
 from consim.launcher.replicas import DECLARE
@@ -25,7 +25,7 @@ _EVALUATED = "the parameters after the last step may be those of an evaluation; 
 def unobserved(rank: Rank) -> Iterator[None]:
     """Hides the block from the program: its operators aren't counted, and its errors become notes."""
     try:
-        with rank.meter.paused(), torch_internals.without_function_modes(), torch_internals.without_cpu_autocast():
+        with rank.meter.paused(), dispatcher.without_function_modes(), dispatcher.without_cpu_autocast():
             yield
     except Exception as error:
         reason = f"{type(error).__name__}: {error}".splitlines()[0]

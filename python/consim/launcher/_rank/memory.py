@@ -13,7 +13,7 @@ import torch
 from torch import Tensor
 
 from consim._torch import compat
-from consim.launcher.torch_internals import wrap
+from consim.launcher._internals.patching import wrap
 
 _BLOCK = 512  # PyTorch's allocator rounds sizes up to this
 

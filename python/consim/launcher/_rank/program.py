@@ -19,7 +19,6 @@ import pickle
 import runpy
 import sys
 import traceback
-import warnings
 import weakref
 from collections.abc import Callable
 from multiprocessing.context import ForkContext, ForkProcess
@@ -30,9 +29,11 @@ import torch.distributed as dist
 
 from consim import _engine
 from consim._cost import unwritten
-from consim.launcher import context, torch_internals, wire
+from consim.launcher import context, wire
 from consim.launcher._hardware.machine import Machine
-from consim.launcher._rank import measured
+from consim.launcher._internals import c10d, dispatcher, training
+from consim.launcher._internals.patching import wrap, wrap_everywhere
+from consim.launcher._rank import compiled, measured
 from consim.launcher._rank.backend import Member, SimulatedGroup
 from consim.launcher._rank.clock import Clock
 from consim.launcher._rank.compute import CountedTime, GivenTime, Meter
@@ -41,7 +42,6 @@ from consim.launcher._rank.rank import Rank, fail
 from consim.launcher._rank.seeds import Seeds
 from consim.launcher._rank.steps import Steps
 from consim.launcher.callers import find_imports, is_own, own_globals, own_packages, place
-from consim.launcher.torch_internals import wrap
 
 _MAX_DECISIONS = 10
 _DECISION = (
@@ -97,19 +97,18 @@ class Program:
         self._clock.install([*self._own_globals, self._of_function])
         self._machine.install([self._of_function])
         context.program = self
-        torch_internals.wrap_everywhere(dist, "init_process_group", self._init_process_group)
+        wrap_everywhere(dist, "init_process_group", self._init_process_group)
         if hasattr(dist, "shrink_group"):
-            torch_internals.wrap_everywhere(dist, "shrink_group", _reject_shrinking)
-        wrap(torch, "compile", self._compile)
-        torch.compiler.set_stance("force_eager")  # type: ignore[attr-defined]
+            wrap_everywhere(dist, "shrink_group", _reject_shrinking)
+        compiled.install(self.meter)
         wrap(torch.autocast, "__enter__", self._autocast)
         if self._unwritten:
             self._unwritten.__enter__()  # until the process ends
             for name in ("tolist", "numpy"):
                 wrap(torch.Tensor, name, self._read_values)
-        wrap(torch_internals.DataLoaderIterator, "__next__", self._uncounted)
-        wrap(torch_internals.Future, "wait", self._wait_for_future)
-        wrap(torch_internals.Future, "done", self._poll_future)
+        wrap(training.DataLoaderIterator, "__next__", self._uncounted)
+        wrap(c10d.Future, "wait", self._wait_for_future)
+        wrap(c10d.Future, "done", self._poll_future)
         with contextlib.suppress(ImportError, AttributeError):
             wrap(importlib.import_module("torch.distributed.rpc"), "init_rpc", _reject_rpc)
         self._depth = len(multiprocessing.current_process()._identity)
@@ -176,7 +175,7 @@ class Program:
     def _init_process_group(self, original: Callable[..., None], *args: Any, **kwargs: Any) -> None:
         given = inspect.signature(original).bind(*args, **kwargs).arguments
         backend = str(given.get("backend") or ("nccl" if self._machine.has_gpus else "gloo")).lower()
-        torch_internals.check_backend(backend)
+        c10d.check_backend(backend)
         if backend == "mpi":  # PyTorch ignores these arguments for it
             given.update(rank=-1, world_size=-1)
         if given.get("_ranks") or given.get("enable_reconfigure"):
@@ -192,7 +191,7 @@ class Program:
         if self._rank is None:
             self._join(number)
         original("gloo", store=dist.FileStore(os.path.join(self._folder, "store"), -1), rank=number, world_size=size)
-        torch_internals.name_backend(dist.group.WORLD, backend)
+        c10d.name_backend(dist.group.WORLD, backend)
 
     def _join(self, number: int) -> None:
         settings, machine, time_of = self._settings, self._machine, functools.partial(self._time_of, number)
@@ -207,9 +206,7 @@ class Program:
         proxy = Proxy(settings["message_size"], self.declared)
         self._steps = Steps(rank, settings["record_every"], self.declared, proxy)
         member = Member(rank, self._steps.on_send, proxy)
-        torch_internals.register_backends(
-            lambda name, ranks, store: SimulatedGroup(member, wire.Group(name, ranks), store)
-        )
+        c10d.register_backends(lambda name, ranks, store: SimulatedGroup(member, wire.Group(name, ranks), store))
 
     def _after_fork(self) -> None:
         self._is_spawned = True
@@ -217,7 +214,7 @@ class Program:
             self._rank.connection.close()
             self._rank = self._clock.rank = self._machine.streams.meter = None
             self._steps.is_active = False
-            torch_internals.leave_modes()
+            dispatcher.leave_modes()
 
     def _start_child(self, original: Callable[..., Any], process: Any, *args: Any, **kwargs: Any) -> Any:
         gc.freeze()
@@ -262,21 +259,6 @@ class Program:
             self._on_decision()
         return original(tensor, *args, **kwargs)
 
-    def _compile(self, original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-        """Compiled code runs eagerly, and the meter credits what the compiler would save."""
-        warnings.filterwarnings("ignore", ".*when there are global hooks on modules")  # see Steps
-        compiled, given = original(*args, **kwargs), args[0] if args else kwargs.get("model")
-        if given is None or kwargs.get("disable") or kwargs.get("backend", "inductor") != "inductor":
-            return compiled
-        if isinstance(compiled, torch.nn.Module):
-            wrap(compiled, "forward", self._run_compiled)
-            return compiled
-        return compiled if isinstance(compiled, type) else torch_internals.wrapped(compiled, self._run_compiled)
-
-    def _run_compiled(self, original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-        with self.meter().compiled():
-            return original(*args, **kwargs)
-
     def _autocast(self, original: Callable[..., Any], autocast: Any) -> Any:
         entered = original(autocast)
         if not self._uses_autocast and torch.is_autocast_enabled(autocast.device):  # type: ignore[call-arg]
@@ -289,7 +271,7 @@ class Program:
             return original(*args)
 
     def _wait_for_future(self, original: Callable[..., Any], future: Any) -> Any:
-        while self._rank and not torch_internals.is_done(future) and (work := self._rank.next_with_future(future)):
+        while self._rank and not c10d.is_done(future) and (work := self._rank.next_with_future(future)):
             work.wait()
         return original(future)
 

@@ -8,8 +8,8 @@ from typing import Any
 import torch.distributed as dist
 from torch import Tensor
 
+from consim.launcher._internals.patching import wrap_everywhere
 from consim.launcher._rank.measured import Declared, size_of
-from consim.launcher.torch_internals import wrap_everywhere
 
 _OBJECT_CALLS = (
     "all_gather_object gather_object broadcast_object_list scatter_object_list send_object_list recv_object_list"

@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import torch
 
 from consim._cost import unwritten
-from consim.launcher import torch_internals, wire
+from consim.launcher import wire
 from consim.launcher._coordinator.exchange import ANY_SOURCE, Caller
+from consim.launcher._internals import c10d, training
 from consim.launcher.callers import place
 
 if TYPE_CHECKING:
@@ -42,7 +43,7 @@ class Rank:
         self._busy_wait = 0.0
 
     def is_its_thread(self) -> bool:
-        return threading.get_ident() == self._thread or torch_internals.is_in_backward()
+        return threading.get_ident() == self._thread or training.is_in_backward()
 
     def tell(self, name: str, *arguments: Any) -> None:
         """Sends a call, together with the computation that precedes it."""
@@ -170,7 +171,7 @@ def fail(connection: Any, reason: str, traceback: str = "") -> NoReturn:
     os._exit(1)
 
 
-class Work(torch_internals.Work):
+class Work(c10d.Work):
     """The handle of a request. Its outputs change when it is waited for, or when a poll succeeds.
 
     Attributes:
@@ -241,7 +242,7 @@ class Work(torch_internals.Work):
                 self.future.set_result(self.value)
             else:
                 self._rank.pending[self.caller.request] = self
-                torch_internals.before_end_of_backward(self.wait)  # DDP then waits in C++, unseen
+                training.before_end_of_backward(self.wait)  # DDP then waits in C++, unseen
         return self.future
 
     def synchronize(self) -> None:

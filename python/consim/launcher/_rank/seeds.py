@@ -18,7 +18,7 @@ from typing import Any
 import numpy
 import torch
 
-from consim.launcher.torch_internals import wrap
+from consim.launcher._internals.patching import wrap
 
 # For each generator: the name of its seeding function, and the functions that get and set its state.
 _GENERATORS: dict[Any, tuple[str, Any, Any]] = {

@@ -19,8 +19,9 @@ from torch.optim.optimizer import register_optimizer_step_post_hook, register_op
 
 from consim import _engine
 from consim._output import metric_names
-from consim.launcher import torch_internals
 from consim.launcher._coordinator.table import StepReport
+from consim.launcher._internals import training
+from consim.launcher._internals.patching import wrap
 from consim.launcher._rank import measured
 from consim.launcher._rank.losses import ADVICE, Losses
 from consim.launcher._rank.measurer import Measurer, unobserved
@@ -44,10 +45,10 @@ class Steps:
         self._model: nn.Module | None = None  # the first module with parameters in the latest forward pass
         self._training_hook: Any = None  # measures the ended step after the running forward pass
         self._clear()
-        torch_internals.wrap(torch.autograd, "backward", self._backward)
-        torch_internals.wrap(torch.autograd, "grad", self._grad)
-        torch_internals.wrap(torch.amp.GradScaler, "step", self._scaled_update)  # type: ignore[attr-defined]
-        torch_internals.wrap(Join, "__exit__", self._join)
+        wrap(torch.autograd, "backward", self._backward)
+        wrap(torch.autograd, "grad", self._grad)
+        wrap(torch.amp.GradScaler, "step", self._scaled_update)  # type: ignore[attr-defined]
+        wrap(Join, "__exit__", self._join)
         self._watch_forward()
         register_optimizer_step_pre_hook(self._before_update)
         register_optimizer_step_post_hook(self._after_update)
@@ -79,7 +80,7 @@ class Steps:
         return self._backward(original, outputs, inputs, *args, **kwargs)
 
     def _backward(self, original: Callable[..., Any], tensors: Any, *args: Any, **kwargs: Any) -> Any:
-        if self._backward_depth or not self._is_observing() or torch_internals.is_preparing_pipeline():
+        if self._backward_depth or not self._is_observing() or training.is_preparing_pipeline():
             return original(tensors, *args, **kwargs)
         self._end_if_updated()
         self._measure_ended()

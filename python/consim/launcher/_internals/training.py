@@ -1,0 +1,72 @@
+"""The private interfaces that tell where a training step is: autograd, data loaders, pipelines and shards."""
+
+from __future__ import annotations
+
+import sys
+import traceback
+from collections.abc import Callable
+from typing import Any
+
+import torch
+from torch.utils.data.dataloader import _BaseDataLoaderIter
+
+DataLoaderIterator = _BaseDataLoaderIter
+next_node_number = torch._C._autograd._get_sequence_nr  # type: ignore[attr-defined]
+
+
+def is_in_backward() -> bool:
+    return bool(torch._C._current_graph_task_id() != -1)  # type: ignore[attr-defined]
+
+
+def before_end_of_backward(callback: Callable[[], Any]) -> None:
+    """Calls back after the last gradient, or at once if that is already computed. Needs a running backward pass."""
+    if torch._C._current_autograd_node() is not None:  # type: ignore[attr-defined]
+        torch.autograd.Variable._execution_engine.queue_callback(callback)
+    elif is_in_backward():
+        callback()
+
+
+def is_moving_gradients() -> bool:
+    """Whether the backward pass is storing a parameter's gradient, or has computed all of them."""
+    node = torch._C._current_autograd_node()  # type: ignore[attr-defined]
+    return is_in_backward() if node is None else hasattr(node, "variable")
+
+
+def is_in_custom_function() -> bool:
+    """Whether the forward or backward method of an `autograd.Function` is running."""
+    if is_in_backward():
+        return not is_moving_gradients()
+    return not (torch._C._is_fwd_grad_enabled() or torch.is_inference_mode_enabled())  # type: ignore[attr-defined]
+
+
+def scalar_divisors(node: Any) -> list[float]:
+    """Returns the numbers by which a scalar was divided after its last reduction, given its `grad_fn`."""
+    divisors = []
+    while node is not None and not any(len(one.shape) for one in node._input_metadata):
+        if node.name().startswith("DivBackward"):
+            divisors.append(float(node._saved_other))
+        node = node.next_functions[0][0] if node.next_functions else None
+    return divisors
+
+
+def node_number() -> int:
+    """Returns the number of the autograd node that is running, or −1."""
+    node = torch._C._current_autograd_node()  # type: ignore[attr-defined]
+    return -1 if node is None else int(node._sequence_nr())
+
+
+def is_preparing_pipeline() -> bool:
+    """Whether a pipeline stage is running trial passes, on uninitialized tensors, to learn their shapes."""
+    if "torch.distributed.pipelining" not in sys.modules:
+        return False
+    codes = (frame.f_code for frame, _ in traceback.walk_stack(sys._getframe()))
+    return any("/pipelining/" in code.co_filename and "inference" in code.co_name for code in codes)
+
+
+def is_sharded(parameter: torch.Tensor) -> bool:
+    return any(hasattr(parameter, name) for name in ("placements", "_is_flat_param", "_fsdp_flattened"))
+
+
+def local_shard(parameter: Any) -> torch.Tensor:
+    shard: torch.Tensor = getattr(parameter, "_local_tensor", parameter)
+    return shard
