@@ -17,7 +17,8 @@ from consim import _engine
 from consim._backend import device
 from consim._backend.rows import WORKING_ROWS
 from consim._backend.vectorized import Vectorized
-from consim._gradients.worker import Setup, Worker
+from consim._gradients.runner import Setup
+from consim._gradients.worker import Worker
 from consim._state.findings import RepeatTrial
 from consim._state.replica import Replica
 from consim._torch import compat, out_of_memory, torch_state

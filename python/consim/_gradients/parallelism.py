@@ -11,7 +11,8 @@ import time
 
 from consim._data.samples import UserSamples
 from consim._gradients import processes
-from consim._gradients.worker import Setup, Worker
+from consim._gradients.runner import Setup
+from consim._gradients.worker import Worker
 from consim._state import reach
 from consim._state.replicas import Replicas
 from consim._task.task import Task

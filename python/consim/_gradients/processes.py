@@ -33,7 +33,8 @@ from typing import Any, Protocol
 import numpy
 import torch
 
-from consim._gradients.worker import Worker, keep_averaged
+from consim._gradients.evaluator import keep_averaged
+from consim._gradients.worker import Worker
 from consim._output import step_values
 from consim._resume import signals
 from consim._state import mapped_rows

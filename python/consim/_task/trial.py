@@ -11,7 +11,8 @@ import torch
 from consim import _engine
 from consim._data.batches import Batch
 from consim._data.samples import bytes_of
-from consim._gradients.worker import Setup, Worker
+from consim._gradients.runner import Setup
+from consim._gradients.worker import Worker
 from consim._output.state_dicts import LOSS
 from consim._state import round_hooks
 from consim._state.client_state import ClientState
