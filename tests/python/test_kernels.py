@@ -80,6 +80,23 @@ class Layers(unittest.TestCase):
                     self.assertLessEqual((one - exact).double().norm(), 3e-2 * exact.double().norm())
                 self.assertTrue(call.called or not HAS_AVX2)
 
+    def test_blocks_that_are_too_small_for_the_kernels_are_bitwise_those_of_pytorch(self):
+        torch.manual_seed(0)
+        images = torch.randn(4, 16, 4, 4).contiguous(memory_format=torch.channels_last)
+        changes = {
+            "none": lambda block: None,
+            "a hook on the shortcut": lambda block: block.shortcut.register_forward_hook(lambda _, x, y: 2 * y),
+            "a longer shortcut": lambda block: block.shortcut.append(nn.Tanh()),
+            "a cumulative average": lambda block: setattr(block.shortcut[1], "momentum", None),
+            "another activation": lambda block: setattr(block, "relu", nn.ELU()),
+            "evaluation mode": nn.Module.eval,
+        }
+        for name, change in changes.items():
+            with self.subTest(name):
+                change(block := networks._Block(16, 32, 2, "batch"))
+                expected = derivatives(copy.deepcopy(block), images, contextlib.nullcontext())
+                torch.testing.assert_close(derivatives(block, images, kernels.Kernels()), expected, rtol=0, atol=0)
+
 
 class Runs(unittest.TestCase):
     def compare(self, model, loss=F.cross_entropy, label=0):

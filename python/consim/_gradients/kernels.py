@@ -7,6 +7,7 @@ Only the thread within `with Kernels():` is affected.
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import types
 from typing import Any
@@ -23,6 +24,7 @@ _FEWEST_ELEMENTS = 1 << 14  # of a normalized tensor; below this, the call costs
 _FEWEST_ROWS, _FEWEST_WEIGHTS = 256, 1 << 14  # likewise for a linear layer
 _is_compiling: Any = getattr(getattr(torch, "compiler", None), "is_compiling", None)
 _PLAIN = (Tensor, nn.Parameter)
+_ONE = torch.ones((), dtype=torch.int64, device="cpu")  # adding a Python number would first make a tensor
 
 
 def suit(model: nn.Module) -> bool:
@@ -132,14 +134,13 @@ def _is_first_derivative(dy: Tensor) -> bool:
     return not torch.is_grad_enabled() and _is_plain(dy, dy.dim()) and compat.has_memory(dy)
 
 
+def _is_channels_last(x: Tensor) -> bool:
+    return x.is_contiguous(memory_format=_LAST) and not x.is_contiguous()
+
+
 def _can_normalize(x: Any, *vectors: Any) -> bool:
     is_large = type(x) in _PLAIN and x.numel() >= _FEWEST_ELEMENTS and _is_plain(x, 4)
-    return (
-        is_large
-        and x.is_contiguous(memory_format=_LAST)
-        and not x.is_contiguous()
-        and _are_vectors(x.shape[1], *vectors)
-    )
+    return is_large and _is_channels_last(x) and _are_vectors(x.shape[1], *vectors)
 
 
 def _batch_norm(x: Any, *running: Any, weight: Any, bias: Any, training: bool, momentum: Any, eps: float) -> Any:
@@ -155,33 +156,53 @@ def _group_norm(x: Any, groups: int, *, weight: Any, bias: Any, eps: float) -> A
 
 def _residual_block(block: Any, x: Tensor) -> Tensor:
     """The basic block of the built-in ResNets, with its addition and ReLUs in the passes of batch norm."""
-    y = _layers(x, block.conv1, block.bn1, block.relu)
+    relu = block.relu
+    y = _layers(x, block.conv1, block.bn1, relu)
     if block.is_projected:
-        with Kernels():
-            x = block.shortcut(networks._arranged_for_projection(x))
-    return _layers(y, block.conv2, block.bn2, block.relu, x)
+        x = _projected(networks._arranged_for_projection(x), block.shortcut)
+    return _layers(y, block.conv2, block.bn2, relu, x)
 
 
-def _layers(x: Tensor, conv: Any, norm: Any, relu: Any, shortcut: Any = None) -> Any:
-    """Returns relu(norm(conv(x)) + shortcut), for any modules."""
-    x = _convolved(x, conv)
-    if (type(norm), type(relu)) == (nn.BatchNorm2d, nn.ReLU) and all(map(compat.is_unmodified, (norm, relu))):
-        weight, bias, running = norm.weight, norm.bias, (norm.running_mean, norm.running_var)
-        is_usual = norm.training and norm.track_running_stats and norm.momentum is not None and norm.eps > 0
-        fits = shortcut is None or (_can_normalize(shortcut) and shortcut.shape == x.shape)
-        if is_usual and fits and _can_normalize(x, weight, bias, *running):
-            norm.num_batches_tracked.add_(1)
-            return _Norm.apply(x, weight, bias, shortcut, (0, norm.eps, True, running, norm.momentum))
-        if not _can_normalize(x):  # the mode would only slow them down
-            return relu(norm(x) if shortcut is None else norm(x).add_(shortcut))
+def _projected(x: Tensor, layers: Any) -> Any:
+    if _is_original(layers, nn.Sequential) and len(layers) == 2:
+        conv, norm = layers
+        return _layers(x, conv, norm)
     with Kernels():
-        return relu(norm(x) if shortcut is None else norm(x).add_(shortcut))
+        return layers(x)
+
+
+def _layers(x: Tensor, conv: Any, norm: Any, relu: Any = None, shortcut: Any = None) -> Any:
+    """Returns relu(norm(conv(x)) + shortcut), for any modules."""
+    x, has_relu = _convolved(x, conv), relu is not None
+    is_known = _is_original(norm, nn.BatchNorm2d) and (not has_relu or _is_original(relu, nn.ReLU))
+    if not (is_known and norm.training and norm.track_running_stats and norm.momentum is not None and norm.eps > 0):
+        with contextlib.nullcontext() if is_known and not _can_normalize(x) else Kernels():
+            x = norm(x) if shortcut is None else norm(x).add_(shortcut)
+            return relu(x) if has_relu else x
+    weight, bias, running = norm.weight, norm.bias, (norm.running_mean, norm.running_var)
+    norm.num_batches_tracked.add_(_ONE)
+    if _can_normalize(x, weight, bias, *running):
+        if shortcut is None or (_can_normalize(shortcut) and shortcut.shape == x.shape):
+            return _Norm.apply(x, weight, bias, shortcut, (0, norm.eps, has_relu, running, norm.momentum))
+        x = _Norm.apply(x, weight, bias, None, (0, norm.eps, False, running, norm.momentum))
+    else:
+        x = F.batch_norm(x, *running, weight, bias, True, norm.momentum, norm.eps)
+    x = x if shortcut is None else x.add_(shortcut)
+    return x.relu_() if has_relu else x
+
+
+def _is_original(module: Any, kind: type) -> bool:
+    return type(module) is kind and compat.is_unmodified(module)
 
 
 def _convolved(x: Tensor, conv: Any) -> Any:
-    if type(conv) is nn.Conv2d and conv.padding_mode == "zeros" and compat.is_unmodified(conv):
-        arguments = x, conv.weight, conv.bias, conv.stride, conv.padding, conv.dilation, conv.groups
-        return F.conv2d(*arguments) if (y := _conv2d(*arguments)) is None else y
+    if _is_original(conv, nn.Conv2d) and conv.padding_mode == "zeros":
+        weight, others = conv.weight, (conv.bias, conv.stride, conv.padding, conv.dilation, conv.groups)
+        if (y := _conv2d(x, weight, *others)) is not None:
+            return y
+        if conv.training and _is_plain(x, 4) and _is_channels_last(x):  # PyTorch would rearrange it in both passes
+            weight = weight.contiguous(memory_format=_LAST)
+        return F.conv2d(x, weight, *others)
     with Kernels():
         return conv(x)
 

@@ -249,12 +249,15 @@ class _PlainBuffers:
         self._sizes = [4 * one.numel() for one in self._tensors]
         self._row_size = max((one.whole.stop for one in entries.values()), default=0)
 
+    def are_intact(self) -> bool:
+        """Whether no step has replaced one of the buffers or its memory."""
+        are_same = not any(map(operator.is_not, map(Slot.get, self._slots), self._tensors))
+        return are_same and list(map(_layout, self._tensors)) == self._layouts
+
     def copy(self, row: numpy.ndarray, into_row: bool) -> bool:
-        """Returns False, and copies nothing, if a step has replaced one of the buffers or its memory."""
+        """Returns False, and copies nothing, unless the buffers are intact."""
         is_row = (row.shape, row.dtype, row.flags.c_contiguous) == ((self._row_size,), numpy.float32, True)
-        if not (is_row and self._slots) or any(map(operator.is_not, map(Slot.get, self._slots), self._tensors)):
-            return False
-        if list(map(_layout, self._tensors)) != self._layouts:
+        if not (is_row and self._slots and self.are_intact()):
             return False
         first = row.ctypes.data
         in_row = [first + offset for offset in self._offsets]
@@ -265,6 +268,11 @@ class _PlainBuffers:
 def _is_plain(one: Tensor) -> bool:
     is_float = type(one) is Tensor and one.dtype == torch.float32 and one.device.type == "cpu"
     return is_float and is_dense(one) and one.is_contiguous() and not one.is_neg()
+
+
+def _is_counter(one: Tensor) -> bool:
+    """Whether it is a single integer, as in every batch norm. Such buffers have faster paths."""
+    return one.dtype is torch.int64 and one.dim() == 0
 
 
 def _layout(one: Tensor) -> tuple[Any, ...]:
@@ -315,13 +323,15 @@ class NodeState:
 
     def exact_names(self) -> set[str]:
         """The buffers whose values the row holds without rounding."""
-        buffers = ((name, one) for name, entry in self.entries.items() if (one := entry.buffer()) is not None)
+        others = self._plain.others if self._plain.are_intact() else self.entries
+        buffers = ((name, one) for name, entry in others.items() if (one := entry.buffer()) is not None)
         found = {name: one for name, one in buffers if not self._is_view(one)}
+        names = self.entries.keys() - others.keys() | found.keys()
         integers = {name: one for name, one in found.items() if one.dtype in (torch.int32, torch.int64)}
         on_device = [one for one in integers.values() if one.device.type != "cpu"]
         if not integers or (len(on_device) == len(integers) and _are_exact(on_device)):
-            return set(found)
-        return found.keys() - {name for name, one in integers.items() if _largest(one) >= _EXACT}
+            return names
+        return names - {name for name, one in integers.items() if _largest(one) >= _EXACT}
 
     def holds(self, name: str) -> bool:
         """Whether it is a float32 buffer that still has its form, even if a step has assigned a new tensor."""
@@ -358,10 +368,8 @@ class NodeState:
                 one = self._assigned(name)
             if one is not None and one.dtype == torch.float32:
                 write(one, flat[entry.whole].view(one.shape))
-            elif (
-                one is not None and one.dim() == 0 and one.dtype == torch.int64 and abs(row[entry.whole.start]) < _EXACT
-            ):
-                one.data.fill_(round(float(row[entry.whole.start])))  # batch norm's counter, quickly
+            elif one is not None and _is_counter(one) and abs(count := row.item(entry.whole.start)) < _EXACT:
+                one.data.fill_(round(count))
             elif is_first or is_own or entry.slot.container.is_registry:
                 entry.store(own)
                 if (is_first and entry.starts_unset) or own[entry.whole].tobytes() != row[entry.whole].tobytes():
@@ -377,7 +385,9 @@ class NodeState:
         for name, entry in (self._plain.others if self._plain.copy(row, into_row=True) else self.entries).items():
             if (one := entry.buffer()) is None:
                 one = self._assigned(name)
-            if one is not None and one.device.type == self._device.type:
+            if one is not None and _is_counter(one) and one.is_cpu:
+                row[entry.whole.start] = one.item()
+            elif one is not None and one.device.type == self._device.type:
                 together.append(one.detach().reshape(-1).float())
                 columns.append(entry.whole)
             else:

@@ -150,8 +150,8 @@ class Replica:
 
         def reset() -> bool:
             with self.active(runs_code=False):
-                snapshot.containers.take()
-                changes = snapshot.changes(self.findings.ignored | self.state.exact_names() | shared, thorough=False)
+                compare = snapshot.changes if snapshot.containers.take() else snapshot.changed_contents
+                changes = compare(self.findings.ignored | self.state.exact_names() | shared, thorough=False)
                 return not any(changes) and (shared, inside.generators) == (self.shared.keys(), self.inside.generators)
 
         return reset

@@ -113,6 +113,10 @@ class Snapshot:
     def changes(self, skipped: Collection[str], thorough: bool) -> Iterator[Change]:
         """`skipped` names tensors whose contents aren't compared."""
         yield from self.containers.changes()
+        yield from self.changed_contents(skipped, thorough)
+
+    def changed_contents(self, skipped: Collection[str], thorough: bool) -> Iterator[Change]:
+        """Like `changes`, but only within tensors and opaque objects."""
         for name, slot, one, initial, version in self._tensors:
             if name not in skipped and not one.is_meta:
                 if not (are_same(one, initial) if is_dense(one) else compat.version_of(one) == version):
