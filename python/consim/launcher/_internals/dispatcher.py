@@ -25,8 +25,49 @@ def operators_with(key: str) -> dict[str, str]:
 
 
 def operator(overload: str) -> Any:
-    name, _, variant = overload.partition(".")
+    name, _, variant = overload.removeprefix("aten::").partition(".")
     return getattr(getattr(torch.ops.aten, name), variant or "default")
+
+
+def has_kernel(name: str, key: str) -> bool:
+    """Whether an operator such as "aten::sum.dim_IntList" exists, and has a kernel of its own for a dispatch key."""
+    return bool(torch._C._dispatch_has_kernel(name) and torch._C._dispatch_has_kernel_for_dispatch_key(name, key))
+
+
+def is_only_on_cuda(name: str) -> bool:
+    """Whether an operator has a CUDA kernel, and neither a CPU kernel nor a composite one."""
+    return has_kernel(name, "CUDA") and not torch._C._dispatch_has_computed_kernel_for_dispatch_key(name, "CPU")
+
+
+def has_python_kernel(name: str, key: str) -> bool:
+    return f"{name.replace('::', '/')}/{key}" in torch.library._impls
+
+
+def cpu_kernel(name: str) -> Callable[..., Any] | None:
+    """Returns an operator's current CPU kernel, which takes its arguments by name. PyTorch 2.8 doesn't offer it."""
+    if not hasattr(torch.library, "get_kernel"):
+        return None
+    kernel, keys = torch.library.get_kernel(name, "CPU"), _keys("CPU")
+    positional = [one.name for one in operator(name)._schema.arguments if not one.kwarg_only]
+    return lambda **given: kernel.call_boxed(keys, *[given.pop(one) for one in positional], **given)
+
+
+def call_cuda_kernel(overload: Any, /, *args: Any, **kwargs: Any) -> Any:
+    return overload.redispatch(_keys("CUDA"), *args, **kwargs)
+
+
+def named_arguments(overload: Any, args: Any, kwargs: Any) -> dict[str, Any]:
+    """Returns all arguments of a call in the order of the operator's schema, with the defaults that it has left out."""
+    arguments = enumerate(overload._schema.arguments)
+    return {one.name: args[i] if i < len(args) else kwargs.get(one.name, one.default_value) for i, one in arguments}
+
+
+def result_names(overload: Any) -> list[str]:
+    return [one.name for one in overload._schema.returns]
+
+
+def _keys(name: str) -> Any:
+    return torch._C.DispatchKeySet(getattr(torch._C.DispatchKey, name))  # type: ignore[attr-defined,call-arg]
 
 
 def after_cpu_autocast(keys: Any) -> Any:
@@ -34,7 +75,7 @@ def after_cpu_autocast(keys: Any) -> Any:
 
 
 def without_cpu_autocast() -> contextlib.AbstractContextManager[Any]:
-    keys: Any = torch._C.DispatchKeySet(torch._C.DispatchKey.AutocastCPU)  # type: ignore[attr-defined,call-arg]
+    keys = _keys("AutocastCPU")
     guard: contextlib.AbstractContextManager[Any] = torch._C._ExcludeDispatchKeyGuard(keys)  # type: ignore[attr-defined]
     return guard
 

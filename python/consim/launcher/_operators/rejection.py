@@ -1,0 +1,7 @@
+"""The error for an operator, or a use of one, that has no CPU version."""
+
+from __future__ import annotations
+
+
+def unsupported(what: str, way_out: str) -> NotImplementedError:
+    return NotImplementedError(f"consim doesn't simulate {what} on a host without a GPU; {way_out}, or run on a GPU")
