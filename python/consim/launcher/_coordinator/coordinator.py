@@ -23,6 +23,7 @@ from consim.launcher._coordinator.copies import Copies
 from consim.launcher._coordinator.exchange import ANY_SOURCE, AmongCopies, Caller, Exchange
 from consim.launcher._coordinator.processes import Processes, ending
 from consim.launcher._coordinator.table import Measure, StepReport, Table
+from consim.launcher._operators import registry
 from consim.launcher._rank.program import Program
 from consim.launcher.context import Function
 from consim.launcher.wire import Block, Collective, Failure, Group, Spec, Timing
@@ -92,6 +93,8 @@ class Coordinator:
             with contextlib.ExitStack() as stack:
                 stack.callback(torch.set_num_threads, torch.get_num_threads())
                 torch.set_num_threads(1)
+                if not self._host.gpus:
+                    stack.enter_context(registry.installed())
                 stack.callback(self._table.finish)
                 stack.callback(self._disconnect)
                 self._listener = stack.enter_context(socket.socket(socket.AF_UNIX))

@@ -18,6 +18,7 @@ from consim._cost.unwritten import Unwritten
 from consim._torch import compat
 from consim.launcher._hardware.streams import Streams
 from consim.launcher._internals import dispatcher, gpu, training
+from consim.launcher._operators import costs
 from consim.launcher._rank.memory import Memory, is_on_host
 
 CACHED_CALLS = 1 << 16
@@ -264,6 +265,8 @@ class _Counter(operators.Counter):
             is_squared, is_in_optimizer = len(args) > 1 and args[0] is args[1], self._meter.is_in_optimizer
             modes = is_in_optimizer, self.has_autocast, self.compiled.is_active(), _allows_tf32(function)()
             key = function, modes, is_squared, _signature((*args, *kwargs, result), self._memory.hold)
+            if costs.is_described(function):
+                return self.calls.extend(costs.described(function, args, kwargs, result, self))
         if (times := self._times.get(key)) is None:
             super()._count(function, args, kwargs, result)
             calls, self.calls = self.calls, []
