@@ -14,6 +14,8 @@ from typing import Any, NamedTuple
 import numpy
 import torch
 
+from consim.launcher._internals import dispatcher
+
 _HEADER = struct.Struct("QQ")  # the bytes of the pickle, and the number of arrays that follow it
 
 
@@ -44,8 +46,9 @@ class Block(NamedTuple):
     def of(tensor: torch.Tensor) -> Block:
         if tensor.layout != torch.strided:
             raise NotImplementedError("consim launch can't send sparse tensors; use to_dense(), or sparse=False")
-        dense = (tensor if tensor.is_cpu else tensor.cpu()).detach().resolve_conj().resolve_neg().contiguous()  # type: ignore[attr-defined]
-        return Block(Spec(tensor.dtype, tensor.shape), _bytes_of(dense.as_strided([dense.numel()], [1])))
+        with dispatcher.without_function_modes():  # which would take this for a copy of the program's
+            dense = tensor.cpu().detach().resolve_conj().resolve_neg().contiguous()
+            return Block(Spec(tensor.dtype, tensor.shape), _bytes_of(dense.as_strided([dense.numel()], [1])))
 
     def flat(self) -> torch.Tensor:
         return torch.from_numpy(self.data).as_strided([len(self.data)], [1]).view(self.spec.dtype)

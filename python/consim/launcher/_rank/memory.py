@@ -27,6 +27,13 @@ def put_on_host(tensor: Tensor) -> None:
         compat.storage_of(tensor).is_on_host = True
 
 
+def release(tensor: Tensor, copy: Tensor) -> None:
+    """Stops counting a tensor that turns out to be the host's, since it was copied to the device. The copy counts."""
+    if compat.has_storage(tensor) and (share := vars(compat.storage_of(tensor)).pop("consim_share", None)):
+        share.resize(0)
+        share._memory.hold(copy)
+
+
 class Memory:
     """All attributes are bytes.
 

@@ -15,7 +15,7 @@ import torch
 from consim._cost import unwritten
 from consim.launcher import wire
 from consim.launcher._coordinator.exchange import ANY_SOURCE, Caller
-from consim.launcher._internals import c10d, training
+from consim.launcher._internals import c10d, dispatcher, training
 from consim.launcher.callers import place
 
 if TYPE_CHECKING:
@@ -209,7 +209,7 @@ class Work(c10d.Work):
         if not self.is_nccl:
             self._rank.meter.synchronize()
         blocks, self._source = self._rank.ask("fetch" if is_deferred else "wait", self.caller.request)
-        with self._rank.meter.paused(), torch.inference_mode():
+        with self._rank.meter.paused(), dispatcher.without_function_modes(), torch.inference_mode():
             for output, block in zip(self._outputs, blocks):
                 _fill(output.data, block)
         self._outputs = ()
