@@ -1,11 +1,11 @@
-"""Tells who is calling: the user's own code, an installed package, or PyTorch, which alone sees the real hardware."""
+"""Tells who is calling: the user's own code or an installed package. Replaces objects by identity."""
 
 from __future__ import annotations
 
 import os
 import sys
 from collections.abc import Callable, Mapping
-from types import FrameType, FunctionType
+from types import BuiltinFunctionType, FrameType, FunctionType
 from typing import Any
 
 from consim._fingerprint.installed import is_library_file
@@ -13,17 +13,13 @@ from consim._fingerprint.installed import is_library_file
 Globals = list[dict[str, Any]]
 
 own_packages = {"__main__"}  # the launched code, even if it is installed
-_PYTORCH = ("torch", "triton")  # the second is its compiler, which must know the real GPU
+_REPLACEABLE = (FunctionType, BuiltinFunctionType, type)
 _imports: dict[int, list[tuple[dict[str, Any], str]]] = {}  # by the id of a function of PyTorch: its globals and names
 
 
 def is_own(frame: FrameType) -> bool:
     """Whether the frame runs the user's code, and not an installed library."""
     return _is_own(frame.f_code.co_filename, str(frame.f_globals.get("__name__")).partition(".")[0])
-
-
-def is_outside_pytorch(frame: FrameType) -> bool:
-    return str(frame.f_globals.get("__name__")).partition(".")[0] not in _PYTORCH
 
 
 def _all_globals() -> Globals:
@@ -37,12 +33,15 @@ def own_globals(launched: str) -> Globals:
     return [names for names, package in modules if package == launched or _is_own(names.get("__file__"), package)]
 
 
-def find_imports() -> None:
-    """Prepares `substitute_everywhere`. In a fork, this search would make a private copy of most pages."""
+def find_imports(more: Globals) -> None:
+    """Prepares `substitute_everywhere`. In a fork, this search would make a private copy of most pages.
+
+    `more` holds the globals of code that belongs to no module."""
     _imports.clear()
-    for names in _all_globals():
+    kinds = set(map(id, _REPLACEABLE))  # a metaclass may compare in any way
+    for names in [*_all_globals(), *more]:
         for key, value in list(names.items()):
-            if type(value) is FunctionType and str(value.__module__).startswith("torch."):
+            if id(type(value)) in kinds and str(getattr(value, "__module__", "")).startswith("torch."):
                 _imports.setdefault(id(value), []).append((names, key))
 
 
@@ -94,6 +93,8 @@ def substitute(replacements: Mapping[int, Any], scopes: Globals) -> None:
 
 def substitute_everywhere(owner: Any, name: str, replacement: Any) -> None:
     """Replaces a function of PyTorch in its module, and in those that have imported it before `find_imports`."""
-    _imports[id(replacement)] = places = [(vars(owner), name), *_imports.get(id(getattr(owner, name)), [])]
+    original = getattr(owner, name, None)
+    places = [(names, key) for names, key in _imports.get(id(original), []) if names.get(key) is original]
+    _imports[id(replacement)] = places = [(vars(owner), name), *places]
     for names, key in places:
         names[key] = replacement

@@ -30,13 +30,18 @@ def returned(function, scenario=PAIR, **arguments):
     return consim.launch(function, scenario, **arguments).summary["return_values"]
 
 
+def real_device(tensor):
+    with torch._C.DisableTorchFunction():
+        return tensor.device.type
+
+
 def train(inputs=None):
     dist.init_process_group("nccl")
     torch.cuda.set_device(int(os.environ["LOCAL_RANK"]))
     model = nn.parallel.DistributedDataParallel(nn.Linear(4, 2).cuda())
     model(torch.ones(3, 4).cuda() if inputs is None else inputs).sum().backward()
     torch.optim.SGD(model.parameters(), 0.1).step()
-    assert model.module.bias.is_cuda
+    assert real_device(model.module.bias) == "cuda"
     return model.module.bias.grad
 
 
@@ -105,7 +110,7 @@ def under_autocast():
     with torch.autocast("cuda", torch.bfloat16):
         loss = model(x).square().mean()
     loss.backward()
-    return [one.dtype for one in outputs], time.perf_counter() - start, x.device.type
+    return [one.dtype for one in outputs], time.perf_counter() - start, real_device(x)
 
 
 def autocast_is_the_same_without_the_gpu():

@@ -14,7 +14,7 @@ from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 
 import torch
 import torch.distributed as dist
-from cases import FORK, PAIR, RING, WORK, returned, train
+from cases import FORK, PAIR, RING, WORK, real_device, returned, train
 from torch import nn
 from torch.nn import functional as F
 
@@ -224,7 +224,8 @@ def a_batch_on_one_gpu_runs_one_job():
 def a_batch_gives_each_script_one_gpu():
     pathlib.Path("script.py").write_text(
         "import torch\ntorch.distributed.init_process_group('nccl')\n"
-        "print(torch.ones(1, device=torch.distributed.get_rank()).device)\n"
+        "x = torch.ones(1, device=torch.distributed.get_rank())\n"
+        "with torch._C.DisableTorchFunction():\n    print(x.device)\n"
     )
 
     def used(seeds, *options):
@@ -258,7 +259,7 @@ def spawned_ranks_spread_over_the_gpus():
 def ranks_that_would_fill_a_gpu_use_the_cpu():
     def main():
         dist.init_process_group("nccl")
-        return torch.ones(1).cuda().device.type
+        return real_device(torch.ones(1).cuda())
 
     os.environ["CUDA_VISIBLE_DEVICES"] = "0"
     torch.cuda.mem_get_info = lambda index: (1700 << 20, 16 << 30)  # half of it holds two contexts of 400 MiB

@@ -16,7 +16,7 @@ import torch
 from torch import Tensor
 
 from consim.launcher._internals import dispatcher
-from consim.launcher._internals.patching import changing, wrap, wrap_everywhere
+from consim.launcher._internals.patching import wrap
 
 # The other operators of CUDA's autocast run in float32.
 _IN_LOWER_PRECISION = frozenset(
@@ -43,15 +43,15 @@ _PRODUCTS = (
 )
 
 
-def install(replaces_cuda: Callable[[], bool]) -> None:
-    """Once the CPU `replaces_cuda`, `autocast("cpu")` is CUDA's too, since it may come from `tensor.device.type`."""
+def install() -> None:
+    """Keeps the settings of CUDA's autocast in those of the CPU's."""
 
     def on_cpu(device: Any) -> Any:
         return "cpu" if str(device).startswith("cuda") else device
 
     def make(original: Callable[..., None], *args: Any, **kwargs: Any) -> None:
         given = inspect.signature(original).bind(*args, **kwargs).arguments
-        if (device := given["device_type"]) != on_cpu(device) or (device == "cpu" and replaces_cuda()):
+        if (device := given["device_type"]) != on_cpu(device):
             dtype = given.get("dtype") or torch.get_autocast_dtype("cuda")  # type: ignore[attr-defined]
             given.update(device_type="cpu", dtype=dtype, enabled=given.get("enabled", True) and dtype != torch.float32)
             if given["enabled"]:
@@ -59,9 +59,6 @@ def install(replaces_cuda: Callable[[], bool]) -> None:
         original(**given)
 
     wrap(torch.autocast, "__init__", make)
-    wrap(torch.amp.GradScaler, "__init__", changing(device=lambda device: on_cpu(device or "cuda")))  # type: ignore[attr-defined]
-    for name in ("custom_fwd", "custom_bwd"):
-        wrap_everywhere(torch.amp, name, changing(device_type=on_cpu))
     wrap(torch, "is_autocast_enabled", lambda original, device_type="cuda": original(on_cpu(device_type)))
     wrap(torch, "get_autocast_dtype", lambda original, device_type: original(_active(device_type)))
     wrap(torch, "get_autocast_gpu_dtype", lambda original: torch.get_autocast_dtype("cuda"))  # type: ignore[attr-defined]

@@ -1,12 +1,11 @@
 """The server that a program finds: its ranks, and its GPUs with their properties and clock.
 
-It is built from the scenario, and is the same for every package and thread, whatever hardware the host has. Only
-PyTorch's own code gets the real answers."""
+It is built from the scenario, and is the same for every package and thread, PyTorch included. The host's hardware
+only decides what computes: a real GPU (with_gpu.py) or the CPU (without_gpu.py)."""
 
 from __future__ import annotations
 
 import collections
-import contextlib
 import dataclasses
 import os
 from collections.abc import Callable, Mapping
@@ -15,19 +14,11 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from consim.launcher._hardware import streams, without_gpu
-from consim.launcher._hardware.devices import Devices
-from consim.launcher._internals.patching import wrap_everywhere
+from consim.launcher._hardware import nvidia_smi, streams, with_gpu, without_gpu
+from consim.launcher._hardware.devices import OnCpu, OnGpu
 from consim.launcher._rank.clock import Clock
 from consim.launcher._rank.memory import Memory
-from consim.launcher.callers import (
-    ByCaller,
-    Globals,
-    constructor,
-    is_outside_pytorch,
-    substitute,
-    substitute_everywhere,
-)
+from consim.launcher.callers import constructor, substitute_everywhere
 
 Gpu = tuple[str, Any, Any]  # name, bytes and compute capability; the profile may lack the last two
 
@@ -52,7 +43,7 @@ class _Properties:
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_") or self._real is None:
-            raise AttributeError(f"the simulated GPU has no property {name}")
+            raise AttributeError(f"consim doesn't simulate the GPU's {name}; use getattr with a default, or a real GPU")
         return getattr(_real_properties(self._real), name)  # which initializes CUDA
 
 
@@ -65,28 +56,33 @@ class Machine:
     """
 
     def __init__(
-        self, settings: Mapping[str, Any], gpu_of: Callable[[int], Gpu], clock: Clock, real: list[int]
+        self, settings: Mapping[str, Any], gpu_of: Callable[[int], Gpu], clock: Clock, real: list[int], folder: str
     ) -> None:
-        """`real` has the indices of the host's GPUs that the ranks share."""
+        """`real` has the indices of the host's GPUs that the ranks share. `folder` is private to the run."""
         self._ranks, self._per_server = settings["ranks"], settings["ranks_per_server"]
-        self._gpu_of, self._clock = gpu_of, clock
-        self._server = self._current = 0
+        self._gpu_of, self._clock, self._folder = gpu_of, clock, folder
+        self._server = 0
         self.notes: dict[str, None] = {}
         self.memory, self.streams = Memory(), streams.Streams()
         self.has_gpus = os.environ.get("CUDA_VISIBLE_DEVICES") not in ("", "-1")
         self._tracks_memory = settings["counts_operators"]
         if not real and torch.cuda.device_count():
             os.environ["CUDA_VISIBLE_DEVICES"] = ""
-        self._devices = Devices(self.notes, clock, real)
+        self._devices = OnGpu(clock, real) if real else OnCpu(clock, self.notes)
 
     def place(self, rank: int) -> None:
         """Puts this process on the server of a rank, and on its real GPU unless it has already asked for one."""
         self._server = rank // self._per_server
-        self._devices.place(rank)
+        if self.has_gpus:
+            gpus = [_described(*self._gpu(index)) for index in range(self._per_server)]
+            nvidia_smi.put_on_path(os.path.join(self._folder, f"server-{self._server}"), gpus)
+        if isinstance(self._devices, OnGpu):
+            self._devices.place(rank)
 
     def place_child(self, number: int) -> None:
         """Chooses the real GPU of a new process that may become a rank."""
-        self._devices.place(number, is_new_process=True)
+        if isinstance(self._devices, OnGpu):
+            self._devices.place(number, is_new_process=True)
 
     def environment(self, rank: int) -> dict[str, str]:
         """Returns the variables that `torchrun` sets."""
@@ -101,41 +97,33 @@ class Machine:
         }
         return {name: str(value) for name, value in values.items()}
 
-    def install(self, imported: Globals) -> None:
-        """`imported` holds the globals of code that belongs to no module."""
+    def install(self) -> None:
         if not self.has_gpus:
             return
         self._devices.install()
-        answers = {} if self._devices.gpus else without_gpu.install(self._devices)
-        if self._devices.gpus:
-            current = torch.cuda.current_stream
-            self.streams.install(torch.cuda.Stream, torch.cuda.Event, lambda: torch.cuda.is_initialized() and current())
+        answers = {**self._answers(), **self._memory_answers()}
+        answers = {place: answer for place, answer in answers.items() if hasattr(*place)}
+        if isinstance(self._devices, OnGpu):
+            with_gpu.install(self._devices, answers, self.streams, self._synchronize)
         else:
-            self.streams.install(without_gpu.Stream, without_gpu.Event, without_gpu.current_stream)
-        for module, suffix in ((torch.cuda, "device"), (torch.accelerator, "device_index")):  # type: ignore[attr-defined]
-            wrap_everywhere(module, f"set_{suffix}", self._set_device)
-            wrap_everywhere(module, "synchronize", self._synchronize)
-        for (module, name), answer in {**answers, **self._answers(), **self._memory_answers()}.items():
-            if (real := getattr(module, name, None)) is not None:
-                substitute_everywhere(module, name, ByCaller(real, answer, is_outside_pytorch))
-                substitute({id(real): getattr(module, name)}, imported)
-        owner: Any
-        for owner in (torch.cuda, torch):
-            event = _timed(owner.Event if self._devices.gpus else without_gpu.Event, self._clock)
-            owner.Event = event if owner is torch.cuda else constructor(owner.Event, event, event)
-        for owner, name in ((torch.cuda, "device"), (torch.accelerator, "device_index")):  # type: ignore[attr-defined]
-            setattr(owner, name, self._selected(getattr(owner, name)))
+            without_gpu.install(self._devices, answers, self.streams, self._synchronize, self.notes)
+        vars(dist)["is_nccl_available"] = lambda: True  # PyTorch itself must know whether it has NCCL's classes
+        general = torch.Event if isinstance(self._devices, OnGpu) else torch.cuda.Event  # type: ignore[attr-defined]
+        event, general = (_timed(one, self._clock) for one in (torch.cuda.Event, general))
+        substitute_everywhere(torch.cuda, "Event", event)
+        vars(torch)["Event"] = constructor(torch.Event, general, general, event)  # type: ignore[attr-defined]
 
     def _answers(self) -> dict[tuple[Any, str], Callable[..., Any]]:
         cuda, accelerator = torch.cuda, torch.accelerator  # type: ignore[attr-defined]
         return {
             **dict.fromkeys([(cuda, "is_available"), (accelerator, "is_available")], lambda: True),
             **dict.fromkeys([(cuda, "device_count"), (accelerator, "device_count")], lambda: self._per_server),
-            **dict.fromkeys([(cuda, "current_device"), (accelerator, "current_device_index")], lambda: self._current),
+            **dict.fromkeys([(cuda, "current_device"), (accelerator, "current_device_index")], self._index),
             **dict.fromkeys([(cuda, "mem_get_info"), (accelerator, "get_memory_info")], self._free_memory),
-            (accelerator, "current_accelerator"): lambda check_available=False: torch.device("cuda"),
-            (dist, "is_nccl_available"): lambda: True,
             (cuda, "get_rng_state_all"): lambda: [cuda.get_rng_state(one) for one in range(self._per_server)],
+            (cuda, "can_device_access_peer"): lambda device, peer_device: (
+                self._index(device) != self._index(peer_device)
+            ),
             (cuda, "get_device_properties"): self._properties,
             (cuda, "get_device_name"): lambda device=None: self._gpu(device)[0],
             (cuda, "get_device_capability"): self._capability,
@@ -146,7 +134,9 @@ class Machine:
     def _memory_answers(self) -> dict[tuple[Any, str], Callable[..., Any]]:
         """The simulated allocator has no cache, so it reserves what it allocates."""
         answers: dict[str, Callable[..., Any]] = {
-            **dict.fromkeys(["memory_allocated", "memory_reserved"], lambda *a, **k: self._tracked().allocated),
+            **dict.fromkeys(
+                ["memory_allocated", "memory_reserved", "device_memory_used"], lambda *a, **k: self._tracked().allocated
+            ),
             **dict.fromkeys(
                 ["max_memory_allocated", "max_memory_reserved"], lambda *a, **k: self._tracked().recent_peak
             ),
@@ -154,6 +144,7 @@ class Machine:
             "reset_max_memory_cached": self.memory.reset_peak,
             "reset_accumulated_memory_stats": lambda *args, **kwargs: None,
             "memory_stats": self._memory_stats,
+            "memory_stats_as_nested_dict": self._nested_memory_stats,
             "memory_summary": self._memory_summary,
         }
         return {(module, name): one for module in (torch.cuda, torch.accelerator) for name, one in answers.items()}  # type: ignore[attr-defined]
@@ -163,18 +154,20 @@ class Machine:
             self.notes[_NO_MEMORY] = None
         return self.memory
 
-    def _memory_stats(self, *device: Any, **named: Any) -> dict[str, int]:
+    def _nested_memory_stats(self, *device: Any, **named: Any) -> dict[str, Any]:
         values = {"current": self._tracked().allocated, "peak": self.memory.recent_peak}
-        kinds = ("allocated", "reserved", "active", "requested")
-        stats = {f"{kind}_bytes.all.{name}": value for kind in kinds for name, value in values.items()}
+        return {f"{kind}_bytes": {"all": dict(values)} for kind in ("allocated", "reserved", "active", "requested")}
+
+    def _memory_stats(self, *device: Any, **named: Any) -> dict[str, int]:
+        kinds = self._nested_memory_stats().items()
+        stats = {f"{kind}.all.{name}": value for kind, pools in kinds for name, value in pools["all"].items()}
         return collections.defaultdict(int, stats)
 
     def _memory_summary(self, *device: Any, **named: Any) -> str:
         return f"simulated GPU memory: {self._tracked().allocated} bytes, with a peak of {self.memory.recent_peak}"
 
-    def _index(self, device: Any) -> int:
-        index = device if device is None or isinstance(device, int) else torch.device(device).index
-        return self._current if index is None else index
+    def _index(self, device: Any = None) -> int:
+        return self._devices.index_of(device)
 
     def _gpu(self, device: Any) -> Gpu:
         return self._gpu_of(self._server * self._per_server + self._index(device) % self._per_server)
@@ -184,7 +177,7 @@ class Machine:
         if memory is None or capability is None:
             self.notes[_UNKNOWN_GPU] = None
         major, minor = divmod(round(10 * (capability or _CAPABILITY)), 10)
-        index = self._index(device) if self._devices.gpus else None
+        index = self._index(device) if isinstance(self._devices, OnGpu) else None
         return _Properties(name, major, minor, memory or _MEMORY, index)
 
     def _capability(self, device: Any = None) -> tuple[int, int]:
@@ -198,37 +191,13 @@ class Machine:
         total = self._properties(device).total_memory
         return max(0, total - self._tracked().allocated), total
 
-    def _set_device(self, original: Callable[..., Any], device: Any) -> None:
-        if (index := self._index(device)) >= 0:
-            self._current = index
-            if self._devices.gpus:
-                original(index)
-
-    def _selected(self, real: Any) -> type:
-        """Returns the replacement of a context manager that selects a GPU, such as `torch.cuda.device`."""
-        machine = self
-
-        class Selected:
-            def __init__(self, device: Any) -> None:
-                self.idx = machine._index(device)
-                self._real = real(device) if machine._devices.gpus else contextlib.nullcontext()
-
-            def __enter__(self) -> None:
-                self._real.__enter__()
-                self.prev_idx = machine._current
-                machine._current = self.prev_idx if self.idx < 0 else self.idx
-
-            def __exit__(self, *error: Any) -> None:
-                machine._current = self.prev_idx
-                self._real.__exit__(*error)
-
-        return constructor(real, Selected, Selected)
-
-    def _synchronize(self, original: Callable[..., Any], device: Any = None) -> None:
+    def _synchronize(self) -> None:
         if (rank := self._clock.rank) and rank.is_its_thread():
             rank.synchronize()
-        if self._devices.gpus:
-            original(device)
+
+
+def _described(name: str, memory: Any, capability: Any) -> Gpu:
+    return name, memory or _MEMORY, capability or _CAPABILITY
 
 
 def _timed(base: Any, clock: Clock) -> type:

@@ -1,76 +1,115 @@
-"""Stand-ins for the parts of PyTorch that work only on a GPU."""
+"""Shows the simulated machine on a host whose CPU computes, to PyTorch's Python code just as to the program."""
 
 from __future__ import annotations
 
 import itertools
-import warnings
-from collections.abc import Callable
+import threading
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import torch
 from torch import Tensor, nn
-from torch.distributed import device_mesh, pipelining  # type: ignore[attr-defined]
 
 from consim.launcher._hardware import autocast, sync_batch_norm
-from consim.launcher._hardware.devices import Devices
+from consim.launcher._hardware.devices import OnCpu
+from consim.launcher._hardware.placement import HOST
 from consim.launcher._hardware.shard_seeds import ShardSeeds
-from consim.launcher._internals import gpu
-from consim.launcher._internals.patching import changing, wrap, wrap_everywhere
-from consim.launcher.callers import constructor
+from consim.launcher._hardware.streams import Streams
+from consim.launcher._internals import driver, gpu
+from consim.launcher._internals.patching import wrap, wrap_everywhere
+from consim.launcher.callers import ByCaller, constructor, substitute_everywhere
 
-_WITHOUT_EFFECT = ("init", "empty_cache", "ipc_collect", "set_per_process_memory_fraction")
+_ONE_GENERATOR = "torch.cuda.manual_seed seeds the CPU's generator, which is the only one"
+_TENSOR_TYPES = ("Float", "Double", "Half", "BFloat16", "Long", "Int", "Short", "Char", "Byte", "Bool")
+_CUDA = 1  # the number of the device type
+_AnyStream: Any = torch.Stream  # type: ignore[attr-defined]
+_CpuGenerator: Any = torch.Generator
 
 
-def install(devices: Devices) -> dict[tuple[Any, str], Callable[..., Any]]:
-    """Returns the functions that replace those of PyTorch for its callers, by module and name."""
-    default, cpu = Stream(), torch.device("cpu")
-    gpu.use_streams_on_cpu(Stream, Event, default)
-    wrap(torch.cuda, "get_rng_state", lambda _, device=None: torch.get_rng_state())
-    wrap(torch.cuda, "set_rng_state", lambda _, new_state, device=None: torch.set_rng_state(new_state))
-    for kind in ("Float", "Double", "Half", "BFloat16", "Long", "Int", "Short", "Char", "Byte", "Bool"):
-        setattr(torch.cuda, f"{kind}Tensor", getattr(torch, f"{kind}Tensor"))
-    torch.cuda.Stream = constructor(torch.cuda.Stream, Stream, Stream)  # type: ignore[misc,assignment]
-    wrap(Tensor, "pin_memory", lambda _, tensor, *args, **kwargs: tensor)
-    wrap(Tensor, "record_stream", lambda *args: None)
-    wrap(pipelining.PipelineStage, "__init__", changing(device=lambda _: cpu))
-    on_cpu = changing(device_type=lambda name: devices.actual(name) and "cpu")
-    wrap_everywhere(device_mesh, "init_device_mesh", on_cpu)
-    wrap(device_mesh.DeviceMesh, "__init__", on_cpu)
+def install(
+    devices: OnCpu,
+    answers: Mapping[tuple[Any, str], Any],
+    streams: Streams,
+    synchronize: Callable[[], None],
+    notes: dict[str, None],
+) -> None:
+    """`answers` has the functions that replace those of PyTorch, by module and name."""
+    for (module, name), answer in answers.items():
+        wrap_everywhere(module, name, lambda _, *args, _answer=answer, **kwargs: _answer(*args, **kwargs))
+    driver.simulate(_Driver(devices, synchronize), notes)
+    streams.install(Stream, Event, lambda: _selected.stream)
+    substitute_everywhere(torch.cuda, "Stream", Stream)
+    substitute_everywhere(torch.cuda, "Event", Event)
+    vars(torch)["Stream"] = constructor(_AnyStream, lambda *args, **kwargs: _any_stream(devices, *args, **kwargs))
+    _share_the_generator(devices, notes)
+    _replace_tensor_types()
     wrap(nn.SyncBatchNorm, "forward", sync_batch_norm.forward)
     gpu.allow_gpu_features_on_cpu()
-    gpu.use_tracker(ShardSeeds, devices.replaces_cuda)
-    gpu.checkpoint_as_on_gpu(devices.replaces_cuda)
-    autocast.install(devices.replaces_cuda)
-    warnings.filterwarnings("ignore", ".*(CUDA is not available|'pin_memory' argument is set)")  # the run has a note
+    gpu.avoid_gpu_libraries()
+    gpu.use_tracker(ShardSeeds)
+    gpu.checkpoint_as_on_gpu(lambda: devices.uses_cuda)
+    autocast.install()
+
+
+def _share_the_generator(devices: OnCpu, notes: dict[str, None]) -> None:
+    def make(device: Any = "cpu") -> Any:
+        if (place := devices.place_of(device)) is None or place == HOST:
+            return _CpuGenerator(device)
+        generator = _Generator()
+        generator.index = place
+        return generator
 
     def manual_seed(seed: int) -> None:
         if seed != torch.initial_seed():
-            devices.notes["torch.cuda.manual_seed seeds the CPU's generator, which is the only one"] = None
+            notes[_ONE_GENERATOR] = None
         torch.manual_seed(seed)
 
-    constants = {**dict.fromkeys(_WITHOUT_EFFECT), "default_stream": default, "is_current_stream_capturing": False}
-    answers: dict[tuple[Any, str], Callable[..., Any]] = {
-        (module, name): lambda *args, _value=value, **kwargs: _value  # type: ignore[misc]
-        for module in (torch.cuda, torch.accelerator)  # type: ignore[attr-defined]
-        for name, value in constants.items()
-    }
-    for module in (torch.cuda, torch.accelerator):  # type: ignore[attr-defined]
-        answers[module, "current_stream"], answers[module, "set_stream"] = (
-            current_stream,
-            gpu.set_cpu_stream,
-        )
-    answers[torch.cuda, "stream"] = torch.cpu.stream  # type: ignore[attr-defined]
-    answers.update({(torch.cuda.nvtx, name): lambda *args, **kw: 0 for name in ("range_push", "range_pop", "mark")})
-    answers.update(dict.fromkeys([(torch.cuda, "manual_seed"), (torch.cuda, "manual_seed_all")], manual_seed))
-    return {**answers, (torch.cuda, "initial_seed"): torch.initial_seed}
+    def is_separate(frame: Any) -> bool:
+        return bool(frame.f_globals is not vars(torch.random))  # `torch.manual_seed` seeds all devices
+
+    vars(torch)["Generator"] = constructor(_CpuGenerator, make)
+    vars(torch.cuda)["default_generators"] = (torch.default_generator,) * torch.cuda.device_count()
+    for name in ("manual_seed", "manual_seed_all"):
+        substitute_everywhere(torch.cuda, name, ByCaller(getattr(torch.cuda, name), manual_seed, is_separate))
 
 
-def current_stream(device: Any = None) -> Any:
-    return torch.cpu.current_stream()  # type: ignore[attr-defined]
+class _Generator(_CpuGenerator):
+    index = 0
+
+    @property
+    def device(self) -> torch.device:
+        return torch.device("cuda", self.index)
+
+
+class _TensorType(type):
+    """The class of `torch.cuda.FloatTensor` and its siblings."""
+
+    is_cuda, is_sparse, layout = True, False, torch.strided
+    on_cpu: Any
+
+    def __call__(cls, *args: Any, device: Any = None) -> Any:
+        return cls.on_cpu(*args).cuda(device)
+
+    def __instancecheck__(cls, value: Any) -> bool:
+        return isinstance(value, Tensor) and value.type() == f"torch.cuda.{cls.__name__}"
+
+
+def _replace_tensor_types() -> None:
+    def set_default(original: Callable[[Any], None], t: Any) -> None:
+        name = t if isinstance(t, str) else f"{t.__module__}.{t.__name__}"
+        original(name.replace("torch.cuda.", "torch."))
+        torch.set_default_device("cuda" if name.startswith("torch.cuda.") else None)  # type: ignore[attr-defined]
+
+    for name in (f"{kind}Tensor" for kind in _TENSOR_TYPES):
+        on_cpu = getattr(torch, name)
+        vars(torch.cuda)[name] = _TensorType(name, (), dict(__module__="torch.cuda", on_cpu=on_cpu, dtype=on_cpu.dtype))
+    wrap_everywhere(torch, "set_default_tensor_type", set_default)
 
 
 class Event:
     """An event of a device that has always finished its work. `Streams` adds the simulated time."""
+
+    device = torch.device("cuda")
 
     def __new__(cls, *args: Any, **kwargs: Any) -> Event:
         return object.__new__(cls)
@@ -82,27 +121,43 @@ class Event:
         pass
 
     synchronize = wait = record
+    ipc_handle = from_ipc_handle = staticmethod(driver.rejection("events of other processes", "use a barrier"))
 
 
-class Stream:
-    """A stream of that device. The first one is the default stream."""
+class Stream(_AnyStream):
+    """A stream of that device. Number 0 is the default stream."""
 
-    device, _numbers = torch.device("cuda"), itertools.count()
+    _numbers = itertools.count(1)
+    priority: int
+    _outer: list[Any]
 
-    def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self.stream_id = self.cuda_stream = next(self._numbers)
-        self._outer: list[Stream] = []
+    def __new__(cls, device: Any = None, priority: int = 0, **ids: int) -> Any:
+        index = ids["device_index"] if "device_index" in ids else driver.index_of(device)
+        number = ids["stream_id"] if "stream_id" in ids else next(cls._numbers)
+        stream = _AnyStream.__new__(cls, stream_id=number, device_index=index, device_type=_CUDA)
+        stream.priority, stream._outer = priority, []
+        return stream
 
     def __enter__(self) -> Stream:
-        self._outer.append(current_stream())
-        gpu.set_cpu_stream(self)
+        self._outer.append(_selected.stream)
+        _selected.stream = self
         return self
 
     def __exit__(self, *error: Any) -> None:
-        gpu.set_cpu_stream(self._outer.pop())
+        _selected.stream = self._outer.pop()
+
+    @property
+    def cuda_stream(self) -> int:
+        return int(self.stream_id)
+
+    native_handle = cuda_stream
+
+    @staticmethod
+    def priority_range() -> tuple[int, int]:
+        return 0, -1  # PyTorch's low and high priority, which make no difference here
 
     def record_event(self, event: Any = None) -> Any:
-        event = event or Event()
+        event = event or torch.cuda.Event()
         event.record(self)
         return event
 
@@ -116,5 +171,45 @@ class Stream:
     def query(self) -> bool:
         return True
 
+    def is_capturing(self) -> bool:
+        return False
+
     def synchronize(self) -> None:
         pass
+
+
+def _any_stream(devices: OnCpu, device: Any = None, *args: Any, **kwargs: Any) -> Any:
+    if kwargs.get("device_type", _CUDA) != _CUDA:
+        return _AnyStream(**kwargs)
+    if device is not None and devices.place_of(device) in (None, HOST):
+        return _AnyStream(device, *args, **kwargs)
+    return Stream(device, *args, **kwargs)
+
+
+class _Selected(threading.local):
+    stream: Any = None
+
+
+_selected = _Selected()
+
+
+class _Driver:
+    """The state behind the entry points that `driver.simulate` replaces."""
+
+    def __init__(self, devices: OnCpu, synchronize: Callable[[], None]) -> None:
+        self._devices, self.synchronize = devices, synchronize
+
+    def device(self) -> int:
+        return self._devices.current
+
+    def exchange_device(self, index: int) -> int:
+        if index < 0:
+            return -1
+        before, self._devices.current = self._devices.current, index
+        return before
+
+    def stream(self, index: int) -> Any:
+        return _selected.stream or Stream(stream_id=0, device_index=index)
+
+    def set_stream(self, stream_id: int, device_index: int, device_type: int = _CUDA) -> None:
+        _selected.stream = Stream(stream_id=stream_id, device_index=device_index) if stream_id else None

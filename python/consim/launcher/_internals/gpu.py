@@ -2,18 +2,25 @@
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import importlib
 from collections.abc import Callable
 from typing import Any
 
 import torch
+from torch import Tensor
+from torch.distributed.tensor import _op_schema
 from torch.distributed.tensor import _random as tensor_random
+from torch.distributed.tensor._dispatch import OpDispatcher
 from torch.nn.attention import flex_attention
-from torch.utils import checkpoint
+from torch.utils import _device, checkpoint
 
-from consim.launcher._internals.patching import changing, wrap, wrap_everywhere
+from consim.launcher._internals.patching import changing, wrap, wrap_everywhere, wrapped
 
-MOVES = {torch.Tensor.to: 1, torch._C._nn._parse_to: 0}  # functions, and the position of their device argument
+parse_move = torch._C._nn._parse_to  # reads the arguments of `Module.to`
+print_tensor = torch._tensor_str._str
+_is_transformed = torch._C._functorch.is_functorch_wrapped_tensor  # type: ignore[attr-defined]
 
 
 def allows_tf32(operator: str) -> bool:
@@ -30,13 +37,118 @@ def allows_tf32(operator: str) -> bool:
     return bool(settings.fp32_precision == "tf32" if hasattr(backends, "fp32_precision") else settings.allow_tf32)
 
 
-def use_streams_on_cpu(stream: type, event: type, default: Any) -> None:
-    """Gives `torch.cpu` these classes instead of its own, which do nothing. FSDP uses them on a CPU."""
-    vars(torch.cpu).update(Stream=stream, Event=event, _default_cpu_stream=default, _current_stream=default)  # type: ignore[attr-defined]
+def is_operator(function: Any) -> bool:
+    return isinstance(function, torch._ops.OpOverload)
 
 
-def set_cpu_stream(stream: Any) -> None:
-    vars(torch.cpu)["_current_stream"] = stream  # type: ignore[attr-defined]
+def is_torchscript(file: Any) -> bool:
+    """Whether `torch.load` would pass this file on to `torch.jit.load`."""
+    serialization: Any = torch.serialization
+    with serialization._open_file_like(file, "rb") as opened:
+        start = opened.tell()
+        try:
+            if not serialization._is_zipfile(opened):
+                return False
+            with serialization._open_zipfile_reader(opened) as archive:
+                return bool(serialization._is_torchscript_zip(archive))
+        finally:
+            opened.seek(start)
+
+
+def is_plain(tensor: Tensor) -> bool:
+    """Whether the tensor is no subclass that handles operators itself."""
+    return type(tensor).__torch_dispatch__ is Tensor.__torch_dispatch__
+
+
+def can_clone(tensor: Tensor) -> bool:
+    return is_plain(tensor) or hasattr(tensor, "__tensor_flatten__")
+
+
+def parts_of(tensor: Any) -> list[Tensor]:
+    """Returns the tensors inside a wrapper, such as the shard of a DTensor, or else the tensor itself."""
+    if _is_transformed(tensor):
+        return parts_of(torch._C._functorch.get_unwrapped(tensor))  # type: ignore[attr-defined]
+    if type(tensor) is Tensor or not hasattr(tensor, "__tensor_flatten__"):
+        return [tensor]
+    inner = (getattr(tensor, name) for name in tensor.__tensor_flatten__()[0])
+    return [part for one in inner if isinstance(one, Tensor) for part in parts_of(one)] or [tensor]
+
+
+def own_memory(tensor: Any) -> Any:
+    """Returns a tensor's storage, or the tensor itself if it has none, as a sparse one."""
+    return tensor.untyped_storage() if torch._C._has_storage(tensor) else tensor
+
+
+def memory_of(tensor: Tensor) -> list[Any]:
+    """Returns the objects that own a tensor's memory."""
+    if type(tensor) is Tensor and not _is_transformed(tensor):
+        return [own_memory(tensor)]
+    return list(map(own_memory, parts_of(tensor)))
+
+
+def create_on_default_device(create: Callable[[Any, Any, Any], Any]) -> None:
+    """Passes factory calls to `create(function, args, kwargs)` if they get a GPU as their default device.
+
+    The mode that adds this device always comes last, so no other mode sees it."""
+
+    def add_device(original: Any, mode: Any, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        kwargs = kwargs or {}
+        if mode.device.type == "cuda" and kwargs.get("device") is None and function in _device._device_constructors():
+            return create(function, args, {**kwargs, "device": mode.device})
+        return original(mode, function, types, args, kwargs)
+
+    wrap(_device.DeviceContext, "__torch_function__", add_device)
+
+
+def surround_backward(context: Callable[[Any], contextlib.AbstractContextManager[Any]]) -> None:
+    """Runs each backward pass within `context(roots)`."""
+
+    def run(original: Callable[..., Any], roots: Any, *args: Any, **kwargs: Any) -> Any:
+        with context(roots):
+            return original(roots, *args, **kwargs)
+
+    wrap(torch.autograd, "_engine_run_backward", run)
+
+
+def is_entered(mode: Any) -> bool:
+    return mode in torch.overrides._get_current_function_mode_stack()
+
+
+def surround_callbacks(run: Callable[..., Any]) -> None:
+    """Calls `run(function, *args)` for Python code that may start within a call, where function modes are off."""
+
+    def push(original: Callable[..., None], pack: Any, unpack: Any) -> None:
+        original(wrapped(pack, run), wrapped(unpack, run))
+
+    def chain(original: Callable[..., Any], future: Any, callback: Any) -> Any:
+        return original(future, functools.partial(run, callback))
+
+    wrap(torch._C._autograd, "_push_saved_tensors_default_hooks", push)
+    for name in ("then", "add_done_callback"):
+        wrap(torch._C.Future, name, chain)
+    # These create tensors on the device of a mesh.
+    wrap_everywhere(_op_schema, "_rebuild_tensor_from_dtensor_meta", run)
+    if hasattr(OpDispatcher, name := "_dispatch_fast_path_python_tail"):
+        wrap(OpDispatcher, name, run)
+
+
+def place_outside_of_modes(place: Callable[[Callable[[Any], Any], Any], Any]) -> None:
+    """Covers the functions that take or return devices without asking function modes.
+
+    `place(make, device)` must return `make(real device)`."""
+
+    def construct(original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        if kwargs.get("device") is None:
+            return original(*args, **kwargs)
+        return place(lambda device: original(*args, **{**kwargs, "device": device}), kwargs["device"])
+
+    def group(original: Callable[..., Any], *args: Any) -> Any:
+        groups = original(*args).items()
+        return {(lists[0][0].device, dtype): (lists, indices) for (_, dtype), (lists, indices) in groups}
+
+    for owner, name in ((Tensor, "_make_wrapper_subclass"), (torch.UntypedStorage, "__new__")):
+        setattr(owner, name, staticmethod(wrapped(getattr(owner, name), construct)))
+    wrap(torch._C, "_group_tensors_by_device_and_dtype", group)
 
 
 def checkpoint_as_on_gpu(is_wanted: Callable[[], bool]) -> None:
@@ -60,6 +172,15 @@ def allow_gpu_features_on_cpu() -> None:
     wrap(torch.nn.parallel.DistributedDataParallel, "_passing_sync_batchnorm_handle", lambda *args: None)
 
 
+def avoid_gpu_libraries() -> None:
+    """Makes recurrent layers do without cuDNN, and DataParallel without peer-to-peer copies."""
+    cudnn = importlib.import_module("torch.backends.cudnn").m
+    vars(cudnn).update(
+        is_acceptable=lambda tensor: False, version=lambda: cudnn._cudnn and cudnn._cudnn.getVersionInt()
+    )
+    vars(importlib.import_module("torch.nn.parallel.data_parallel"))["_get_available_device_type"] = lambda: None
+
+
 def translate_device_indices(actual: Callable[[int], int]) -> None:
     """Makes PyTorch's functions pass the index of each device that they are given through `actual`."""
     for name in ("torch._utils", "torch.cuda._utils", "torch.accelerator._utils"):
@@ -72,10 +193,9 @@ def select_when_initialized(index: Callable[[], int]) -> None:
     torch.cuda._lazy_call(lambda: torch._C._cuda_setDevice(index()))
 
 
-def use_tracker(tracker: type, is_wanted: Callable[[], bool]) -> None:
-    """Makes DTensors on the CPU draw their random numbers through an instance of this class, once that is wanted."""
+def use_tracker(tracker: type) -> None:
+    """Makes DTensors on a GPU draw their random numbers through an instance of this class."""
     vars(tensor_random)["OffsetBasedRNGTracker"] = tracker
-    wrap_everywhere(tensor_random, "is_rng_supported_mesh", lambda old, device_mesh: is_wanted() or old(device_mesh))
 
 
 def use_foreach_on_cpu() -> None:

@@ -64,7 +64,7 @@ class Program:
         call = inspect.unwrap(function.call.func) if function else None
         self._package = (self._settings["module"] or getattr(call, "__module__", None) or "").partition(".")[0]
         self._of_function, self._own_globals = getattr(call, "__globals__", {}), own_globals(self._package)
-        find_imports()
+        find_imports([self._of_function])
 
     def main(self, number: int) -> None:
         self._number = number
@@ -76,7 +76,7 @@ class Program:
             self._fail(error)
 
     def _prepare_process(self) -> None:
-        self._machine = Machine(self._settings, self._gpu_of, self._clock, self._real_gpus)
+        self._machine = Machine(self._settings, self._gpu_of, self._clock, self._real_gpus, self._folder)
         self._machine.place(self._number)
         os.environ.update(self._machine.environment(self._number))
         torch.set_num_threads(int(os.environ.setdefault("OMP_NUM_THREADS", "1").partition(",")[0] or 1))
@@ -95,7 +95,7 @@ class Program:
     def _intercept(self) -> None:
         own_packages.add(self._package)
         self._clock.install([*self._own_globals, self._of_function])
-        self._machine.install([self._of_function])
+        self._machine.install()
         context.program = self
         wrap_everywhere(dist, "init_process_group", self._init_process_group)
         if hasattr(dist, "shrink_group"):

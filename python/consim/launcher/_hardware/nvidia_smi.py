@@ -1,0 +1,69 @@
+"""An `nvidia-smi` that lists the simulated GPUs of a server. It runs as a script, with the standard library alone."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import shlex
+import sys
+from collections.abc import Sequence
+from typing import Any, NoReturn
+
+_UNITS = {"memory.total": "MiB"}
+_FIELDS = ("index", "count", "name", "gpu_name", "memory.total", "compute_cap")
+
+
+def put_on_path(folder: str, gpus: Sequence[tuple[str, int, float]]) -> None:
+    """Creates the command for GPUs with these names, bytes and compute capabilities. Processes may share the folder."""
+    if not os.path.exists(path := os.path.join(folder, "nvidia-smi")):
+        os.makedirs(folder, exist_ok=True)
+        with open(draft := f"{path}.{os.getpid()}", "w") as file:
+            file.write(f'#!/bin/sh\nexec {shlex.join([sys.executable, "-IS", __file__, json.dumps(gpus)])} "$@"\n')
+        os.chmod(draft, 0o700)
+        os.replace(draft, path)
+    if not (others := os.environ.get("PATH", os.defpath)).startswith(folder + os.pathsep):
+        os.environ["PATH"] = folder + os.pathsep + others
+
+
+def _reject(what: str) -> NoReturn:
+    sys.exit(f"consim doesn't simulate nvidia-smi {what}; use -L, or --query-gpu with {', '.join(_FIELDS)}")
+
+
+def _query(gpus: list[dict[str, Any]], fields: list[str], style: list[str]) -> None:
+    if unknown := [one for one in fields if one not in _FIELDS]:
+        _reject(f"--query-gpu={unknown[0]}")
+    if "noheader" not in style:
+        print(", ".join(f"{one} [{_UNITS[one]}]" if one in _UNITS else one for one in fields))
+    units = {} if "nounits" in style else _UNITS
+    for gpu in gpus:  # a comma within a name would start another column
+        print(", ".join(f"{gpu[one]} {units.get(one, '')}".replace(",", "").rstrip() for one in fields))
+
+
+def _main(described: str, *words: str) -> None:
+    parser = argparse.ArgumentParser("nvidia-smi", allow_abbrev=False)
+    parser.add_argument("-L", "--list-gpus", action="store_true")
+    parser.add_argument("-i", "--id")
+    parser.add_argument("--query-gpu")
+    parser.add_argument("--format", default="csv")
+    options, others = parser.parse_known_args(words)
+    if others:
+        _reject(" ".join(others))
+    listed = json.loads(described)
+    gpus: list[dict[str, Any]] = [
+        dict(zip(_FIELDS, (index, len(listed), name, name, memory >> 20, f"{capability:.1f}")))
+        for index, (name, memory, capability) in enumerate(listed)
+        if options.id is None or str(index) in options.id.split(",")
+    ]
+    if not gpus:
+        sys.exit(f"nvidia-smi: consim simulates no GPU {options.id} on this server")
+    if options.query_gpu:
+        return _query(gpus, *(text.replace(" ", "").split(",") for text in (options.query_gpu, options.format)))
+    if not options.list_gpus:
+        print("NVIDIA-SMI, simulated by consim")
+    for gpu in gpus:
+        print(f"GPU {gpu['index']}: {gpu['name']}" + ("" if options.list_gpus else f" ({gpu['memory.total']} MiB)"))
+
+
+if __name__ == "__main__":
+    _main(*sys.argv[1:])

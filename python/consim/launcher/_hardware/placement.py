@@ -1,0 +1,91 @@
+"""Remembers which tensors are on a simulated GPU, although the CPU holds them all.
+
+The place belongs to a tensor's storage, so views and `.data` share it. It is the index of a GPU, or `HOST`. A storage
+gets its place from the call that makes it (devices.py). Those that appear unseen, as from NumPy or from a file, are
+on the host, except for the gradients in a backward pass, which are where that pass has started.
+
+All functions need disabled function modes.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from torch import Tensor
+
+from consim.launcher._internals import gpu
+
+HOST = -1  # as `Tensor.get_device` returns it
+_PLACE, _PINNED = "consim_place", "consim_is_pinned"
+
+
+class _Unseen(threading.local):
+    place = HOST
+
+
+_unseen = _Unseen()
+
+
+@contextlib.contextmanager
+def unseen_on(place: int) -> Iterator[None]:
+    """Surrounds a backward pass."""
+    before, _unseen.place = _unseen.place, place
+    try:
+        yield
+    finally:
+        _unseen.place = before
+
+
+def of(tensor: Tensor) -> int:
+    """Returns a tensor's place, which is fixed from then on."""
+    place: int = vars(gpu.memory_of(tensor)[0]).setdefault(_PLACE, _unseen.place)
+    return place
+
+
+def of_all(values: Iterable[Any]) -> int:
+    """Returns the place of the first tensor that is on a GPU, or `HOST`."""
+    for value in values:
+        if isinstance(value, Tensor):
+            if (place := of(value)) != HOST:
+                return place
+        elif isinstance(value, (list, tuple)) and (place := of_all(value)) != HOST:
+            return place
+    return HOST
+
+
+def put(tensor: Tensor, place: int) -> bool:
+    """Gives new memory its place. Returns False if the memory is already elsewhere."""
+    return all([vars(one).setdefault(_PLACE, place) == place for one in gpu.memory_of(tensor)])
+
+
+def put_storage(storage: Any, place: int) -> None:
+    setattr(storage, _PLACE, place)
+
+
+def inherit(result: Any, arguments: Iterable[Any]) -> None:
+    """Puts the new tensors in the result of a call where its arguments are."""
+    if new := _new_memory([result]):
+        place = of_all(arguments)  # first, since the result may be a view of an argument
+        for one in new:
+            vars(one).setdefault(_PLACE, place)
+
+
+def _new_memory(values: Iterable[Any]) -> list[Any]:
+    found = []
+    for value in values:
+        if isinstance(value, Tensor):
+            found += [one for one in gpu.memory_of(value) if not hasattr(one, _PLACE)]
+        elif isinstance(value, (list, tuple)) and value and not isinstance(value[0], (int, float)):
+            found += _new_memory(value)
+    return found
+
+
+def pin(tensor: Tensor) -> None:
+    setattr(gpu.memory_of(tensor)[0], _PINNED, True)
+
+
+def is_pinned(tensor: Tensor) -> bool:
+    return hasattr(gpu.memory_of(tensor)[0], _PINNED)
