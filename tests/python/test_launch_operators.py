@@ -22,7 +22,7 @@ EXACT = dict(description="test", sources=["test"], kernel_time="1 ns", call_time
 ARITHMETIC = dict(EXACT, peak_fp32="1 MFLOP/s", peak_half="16 MFLOP/s", memory_bandwidth="1000 TB/s")
 TRAFFIC = dict(EXACT, peak_fp32="1000 TFLOP/s", peak_half="1000 TFLOP/s", memory_bandwidth="1 MB/s")
 # Sums of a few hundred float32 terms of size 1, in another order.
-close = functools.partial(torch.testing.assert_close, rtol=1e-4, atol=1e-4)
+close = functools.partial(torch.testing.assert_close, rtol=1e-4, atol=1e-4, check_device=False)
 
 
 def run(body, device="h100-sxm5-80gb", **keys):
