@@ -279,7 +279,8 @@ class OnCpu(Devices):
         finally:
             _running.args = outer
         # The new tensors of an operator without tensor arguments may be gradients.
-        if isinstance(result, (Tensor, list, tuple)) and kwargs.get("device") is None:
+        # A dispatch mode also shows the views that C++ takes of memory without a place yet, such as DDP's buckets.
+        if isinstance(result, (Tensor, list, tuple)) and kwargs.get("device") is None and not gpu.aliases(function):
             with without_function_modes():
                 placement.inherit(result, (*args, *kwargs.values()) if kwargs else args)
         return result

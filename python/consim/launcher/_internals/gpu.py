@@ -41,6 +41,16 @@ def is_operator(function: Any) -> bool:
     return isinstance(function, torch._ops.OpOverload)
 
 
+def aliases(function: Any) -> bool:
+    """Whether this is an operator that returns only its arguments, or views of them."""
+    return is_operator(function) and _aliases(function)
+
+
+@functools.cache
+def _aliases(operator: Any) -> bool:
+    return all(one.alias_info for one in operator._schema.returns)
+
+
 def is_torchscript(file: Any) -> bool:
     """Whether `torch.load` would pass this file on to `torch.jit.load`."""
     serialization: Any = torch.serialization
