@@ -92,8 +92,14 @@ def enter_everywhere(mode: Any) -> None:
     mode.__enter__()
 
 
+def enter_modes(modes: list[Any]) -> None:
+    """Enters dispatch modes in this thread for good, which another thread may have entered too."""
+    for mode in modes:
+        torch._C._push_on_torch_dispatch_stack(mode)
+
+
 def leave_modes() -> None:
-    """Stops counting operators for good, in a forked child."""
+    """Stops counting operators for good, in a forked child or at the end of a thread."""
     with contextlib.suppress(RuntimeError):
         while torch._C._len_torch_dispatch_stack():
             torch._C._pop_torch_dispatch_stack(None)  # type: ignore[call-arg]
