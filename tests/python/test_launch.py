@@ -5,7 +5,6 @@ import os
 import random
 import select
 import signal
-import threading
 import time
 import unittest
 import warnings
@@ -346,7 +345,6 @@ class Failures(unittest.TestCase):
             "expects int32": lambda rank: dist.recv(x.int(), 0) if rank else dist.send(x, 1),
             rf"rank 0 {here} raised ZeroDivisionError": lambda rank: 1 / rank,
             "rank 1 was killed by signal 9": lambda rank: rank and os.kill(os.getpid(), signal.SIGKILL),
-            "second thread": lambda rank: ((thread := threading.Thread(target=dist.barrier)).start(), thread.join()),
             "not a percentage": lambda rank: consim.log(test_accuracy=93),
         }
         for message, fault in cases.items():

@@ -17,6 +17,12 @@ import torch
 from consim.launcher._internals import dispatcher
 
 _HEADER = struct.Struct("QQ")  # the bytes of the pickle, and the number of arrays that follow it
+MAX_BUSY_WAIT = 100 * 3600  # simulated seconds
+
+
+def next_pause(waited: float) -> float:
+    """Returns the seconds until the next poll of a loop, which then ends at most 1/256 too late."""
+    return max(1e-6, waited / 256)
 
 
 class Spec(NamedTuple):
@@ -89,6 +95,7 @@ class Collective(NamedTuple):
 class Group(NamedTuple):
     name: str
     ranks: tuple[int, ...]
+    is_for_threads: bool = False  # a copy of the group, for the threads that torch.distributed starts
 
 
 class Failure(Exception):

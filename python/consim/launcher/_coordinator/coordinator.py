@@ -26,7 +26,7 @@ from consim.launcher._coordinator.table import Measure, StepReport, Table
 from consim.launcher._operators import registry
 from consim.launcher._rank.program import Program
 from consim.launcher.context import Function
-from consim.launcher.wire import Block, Collective, Failure, Group, Spec, Timing
+from consim.launcher.wire import MAX_BUSY_WAIT, Block, Collective, Failure, Group, Spec, Timing, next_pause
 
 # A rank is held back while its messages that the engine hasn't reached exceed one of these.
 MAX_BYTES_AHEAD, MAX_MESSAGES_AHEAD = 32 << 20, 4096
@@ -43,6 +43,16 @@ class _Posted(NamedTuple):
 
 
 @dataclasses.dataclass
+class _Race:
+    """A rank's threads wait for several requests, or until a time. The engine has no such call, so these are polled."""
+
+    requests: list[int]
+    seconds: float
+    waited: float = 0.0
+    answers: dict[int, bool] = dataclasses.field(default_factory=dict)  # to the latest polls
+
+
+@dataclasses.dataclass
 class _Rank:
     connection: socket.socket
     number: int = -1  # until it has called init_process_group
@@ -51,6 +61,8 @@ class _Rank:
     wanted: int | None = None  # the request whose tensors it is waiting for
     is_fetching: bool = False  # whether it waits only for these, and not in simulated time
     is_asking: bool = False  # whether it waits for any reply
+    race: _Race | None = None
+    hint: str = ""  # a possible cause of a deadlock in its next wait
     charged: set[int] = dataclasses.field(default_factory=set)  # fetched requests whose time `_unblock` has charged
     posted: dict[int, _Posted] = dataclasses.field(default_factory=dict)
     # What to do when the engine reaches each mark, and the size of each message that it hasn't passed:
@@ -176,7 +188,8 @@ class Coordinator:
             raise Failure(f"rank {rank.number} {how}") from None
         if computed:
             self._run.compute(rank.number, rank.step, computed)
-        rank.is_asking = name in ("wait", "fetch", "poll", "clock")
+        rank.is_asking = name in ("wait", "wait_for_any", "fetch", "poll", "clock")
+        rank.hint = rank.hint if name == "wait" else ""
         action = getattr(self, f"on_{name}")(rank, *arguments)
         rank.marks.append(action or (lambda progress: None))
         rank.ahead.append(size)
@@ -187,7 +200,7 @@ class Coordinator:
 
     def _advance(self) -> bool:
         """Simulates as far as the ranks' calls allow. Returns whether the run has finished."""
-        while not (is_finished := self._answer()) and self._unblock():
+        while not (is_finished := self._answer()) and (self._continue_races() or self._unblock()):
             pass
         return is_finished
 
@@ -200,6 +213,8 @@ class Coordinator:
                 rank.marks.popleft()({"simulated_time": nanoseconds / 1e9, "bytes_sent": value})
             elif kind == "source":
                 self._exchange.resolve(number, request, value)
+            elif rank.race:
+                rank.race.answers[request] = bool(value)
             else:
                 rank.reply(nanoseconds if kind == "clock" else bool(value))
         for number, rank in self._ranks.items():
@@ -211,6 +226,32 @@ class Coordinator:
         if state == "exhausted":
             raise Failure("simulated time has reached its limit of 146 years")
         return bool(state == "finished")
+
+    def _continue_races(self) -> bool:
+        """Ends the races whose polls are answered, or polls again. Returns whether there are new polls."""
+        has_polled = False
+        for rank in self._ranks.values():
+            if (race := rank.race) is None or len(race.answers) < len(race.requests):
+                continue
+            winner = next((one for one in race.requests if race.answers[one]), -1)
+            if winner >= 0 or race.waited >= race.seconds:
+                rank.race = None
+                rank.reply(winner)
+            elif race.waited > MAX_BUSY_WAIT:
+                calls = " and ".join(rank.posted[one].what for one in race.requests)
+                raise Failure(f"deadlock: the threads of rank {rank.number} have waited 100 simulated hours in {calls}")
+            else:
+                waited = min(race.seconds, race.waited + next_pause(race.waited))
+                self._run.sleep(rank.number, waited - race.waited)
+                race.waited, has_polled = waited, True
+                self._poll_race(rank, race)
+        return has_polled
+
+    def _poll_race(self, rank: _Rank, race: _Race) -> None:
+        race.answers = dict.fromkeys(rank.charged.intersection(race.requests), True)
+        for request in race.requests:
+            if request not in race.answers:
+                self._run.poll(rank.number, request)
 
     def _unblock(self) -> bool:
         """If no rank can continue, those that are fetching wait in simulated time too. Returns whether any do."""
@@ -250,7 +291,8 @@ class Coordinator:
                 names = [f"{peer}{' (exited)' if awaited[peer] is None else ''}" for peer in peers]
                 waiting[f"in {what} for {_listed(names) if names else 'any rank'}"].append(str(number))
         lines = [f"{_listed(who)} wait{'s' if len(who) == 1 else ''} {where}" for where, who in waiting.items()]
-        return "deadlock: " + "; ".join(lines[:8] + ["..."] * (len(lines) > 8))
+        hints = sorted({rank.hint for rank in self._ranks.values() if rank.hint})
+        return "deadlock: " + "; ".join(lines[:8] + ["..."] * (len(lines) > 8) + hints[:1])
 
     # A handler may return a function, which is called when the engine has executed the call.
 
@@ -289,6 +331,13 @@ class Coordinator:
     def on_wait(self, rank: _Rank, request: int) -> Any:
         rank.wanted = request
         return self.on_charge(rank, request)
+
+    def on_wait_for_any(self, rank: _Rank, requests: list[int], seconds: float) -> None:
+        rank.race = _Race(requests, seconds)
+        self._poll_race(rank, rank.race)
+
+    def on_hint(self, rank: _Rank, text: str) -> None:
+        rank.hint = text
 
     def on_fetch(self, rank: _Rank, request: int) -> None:
         rank.wanted, rank.is_fetching = request, True

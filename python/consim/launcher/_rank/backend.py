@@ -42,6 +42,11 @@ class SimulatedGroup(c10d.ProcessGroup):
     def _is_nccl(self) -> bool:
         return "nccl" in c10d.backend_of(self)
 
+    def _group_of_thread(self) -> Group:
+        """`async_save` uses the CPU's backend, whose collectives have an order of their own, beside the GPU's."""
+        thread = self._own.turns.current()
+        return self._group._replace(is_for_threads=True) if thread and thread.is_pytorchs else self._group
+
     def _timing(self, tensors: Tensors, is_collective: bool = True) -> Timing:
         """The engine can delay a collective until others have ended. For anything else, the rank itself waits."""
         streams, after = self._own.streams, []
@@ -58,6 +63,7 @@ class SimulatedGroup(c10d.ProcessGroup):
         reduction: Any = getattr(opts, "reduceOp", dist.ReduceOp.SUM)
         self._peer(root)
         name = getattr(reduction, "op", reduction).name if "reduce" in operation else ""
+        self._own.turns.before_request(group := self._group_of_thread())
         self._own.complete_writers(inputs)
         self._on_send(inputs, outputs if (operation, name) == ("all_reduce", "SUM") else ())
         with self._own.meter.paused():
@@ -65,9 +71,11 @@ class SimulatedGroup(c10d.ProcessGroup):
                 name, inputs = "SUM", [one.detach() * c10d.premultiplier(reduction) for one in inputs]
             blocks = [self._own.block_of(one) for one in inputs]
         specs = [Spec(one.dtype, one.shape) for one in outputs]
-        call = Collective(operation, root, name, blocks, specs, self._timing(inputs or outputs))
-        work = self._own.post("collective", self._group, outputs, self._group, call)
-        work.value, work.is_nccl = list(value or outputs), self._is_nccl and operation != "barrier"
+        timing = Timing() if group.is_for_threads else self._timing(inputs or outputs)
+        work = self._own.post(
+            "collective", group, outputs, group, Collective(operation, root, name, blocks, specs, timing)
+        )
+        work.value, work.is_nccl = list(value or outputs), timing.is_nccl and operation != "barrier"
         return work
 
     def _peer(self, index: int) -> int:
@@ -163,12 +171,14 @@ class SimulatedGroup(c10d.ProcessGroup):
         return made
 
     def send(self, tensors: Tensors, to: int, tag: int = 0) -> Work:
+        self._own.turns.before_request()
         self._on_send(tensors, ())
         with self._own.meter.paused():
             block = self._own.block_of(tensors[0])
         return self._message("send", [], self._peer(to), tag, block, self._timing(tensors, is_collective=False))
 
     def recv(self, tensors: Tensors, source: int | None, tag: int = 0) -> Work:
+        self._own.turns.before_request()
         peer, spec = ANY_SOURCE if source is None else self._peer(source), Spec(tensors[0].dtype, tensors[0].shape)
         return self._message("receive", tensors, peer, tag, spec)
 

@@ -59,7 +59,8 @@ class Clock:
             if seconds > 0:
                 self.rank.sleep(float(seconds))
         else:
-            self._real_sleep(seconds)
+            if not (self.rank and self.rank.turns.sleep(seconds)):
+                self._real_sleep(seconds)
             self._of_thread.time = self.read() + round(seconds * 1e9)
             self._slept += 0 if self.rank else round(seconds * 1e9)
 

@@ -15,7 +15,6 @@ import inspect
 import io
 import multiprocessing
 import os
-import pickle
 import runpy
 import sys
 import traceback
@@ -33,7 +32,7 @@ from consim.launcher import context, wire
 from consim.launcher._hardware.machine import Machine
 from consim.launcher._internals import c10d, dispatcher, training
 from consim.launcher._internals.patching import wrap, wrap_everywhere
-from consim.launcher._rank import compiled, measured
+from consim.launcher._rank import compiled, ending, futures, measured
 from consim.launcher._rank.backend import Member, SimulatedGroup
 from consim.launcher._rank.clock import Clock
 from consim.launcher._rank.compute import CountedTime, GivenTime, Meter
@@ -41,6 +40,8 @@ from consim.launcher._rank.proxy import Proxy
 from consim.launcher._rank.rank import Rank, fail
 from consim.launcher._rank.seeds import Seeds
 from consim.launcher._rank.steps import Steps
+from consim.launcher._rank.threads import Threads
+from consim.launcher._rank.turns import Turns
 from consim.launcher.callers import find_imports, is_own, own_globals, own_packages, place
 
 _MAX_DECISIONS = 10
@@ -58,6 +59,8 @@ class Program:
         self.declared = measured.Declared()
         self._clock = Clock(self._size)
         self._rank: Rank | None = None
+        self._turns = Turns()
+        self._threads = Threads(self._turns)
         self._is_spawned = self._uses_autocast = self._has_joined = False
         self._notes: dict[str, None] = {}
         self._unwritten = unwritten.Unwritten(self._on_decision) if self._settings["timing_only"] else None
@@ -95,6 +98,7 @@ class Program:
     def _intercept(self) -> None:
         own_packages.add(self._package)
         self._clock.install([*self._own_globals, self._of_function])
+        self._threads.install([*self._own_globals, self._of_function], self._unwritten)
         self._machine.install()
         context.program = self
         wrap_everywhere(dist, "init_process_group", self._init_process_group)
@@ -107,8 +111,7 @@ class Program:
             for name in ("tolist", "numpy"):
                 wrap(torch.Tensor, name, self._read_values)
         wrap(training.DataLoaderIterator, "__next__", self._uncounted)
-        wrap(c10d.Future, "wait", self._wait_for_future)
-        wrap(c10d.Future, "done", self._poll_future)
+        futures.install(lambda: self._rank)
         with contextlib.suppress(ImportError, AttributeError):
             wrap(importlib.import_module("torch.distributed.rpc"), "init_rpc", _reject_rpc)
         self._depth = len(multiprocessing.current_process()._identity)
@@ -134,9 +137,11 @@ class Program:
                 raise
 
     def _finish(self, returned: Any = None) -> None:
+        self._threads.finish()
         if not self._is_spawned:
             atexit._run_exitfuncs()
-        _flush_files()
+        self._turns.end()
+        ending.flush_files()
         if rank := self._rank:
             for request, deferred in list(rank.on_device.items()):
                 if request not in rank.pending and deferred.kind != "send":  # another stream has waited for it
@@ -144,14 +149,14 @@ class Program:
             self._steps.finish()
             if work := next(iter(rank.pending.values()), None):
                 rank.note(f"a {work.kind} ({work.caller.place}) was never waited for, so its tensors didn't change")
-            for text in [*self._notes, *rank.meter.notes(), *self._machine.notes]:
+            for text in [*self._notes, *rank.meter.notes(), *self._machine.notes, *self._threads.notes]:
                 rank.note(text)
             if self._settings["counts_operators"]:
                 rank.tell("memory", self._machine.memory.peak)
             if self._is_spawned:
                 self._clock.publish_end(rank)
             with rank.meter.paused():
-                rank.tell("exit", _pickled(returned))
+                rank.tell("exit", ending.pickled(returned))
             self._rank = self._clock.rank = self._machine.streams.meter = None
 
     def _fail(self, error: BaseException) -> NoReturn:
@@ -166,7 +171,7 @@ class Program:
         reason = f"{who} raised {type(error).__name__}: {error}".splitlines()[0]
         if self._notes:
             reason += f"; before that, {next(reversed(self._notes))}"
-        _flush_files()
+        ending.flush_files()
         if isinstance(error, KeyboardInterrupt):
             os._exit(130)
         connection = self._rank.connection if self._rank else wire.connect(self._folder)
@@ -196,7 +201,8 @@ class Program:
     def _join(self, number: int) -> None:
         settings, machine, time_of = self._settings, self._machine, functools.partial(self._time_of, number)
         meter = CountedTime(time_of, machine.memory, self._unwritten) if settings["counts_operators"] else GivenTime()
-        rank = Rank(number, self._folder, meter, machine.streams, settings["timing_only"])
+        rank = Rank(number, self._folder, meter, machine.streams, self._turns, settings["timing_only"])
+        self._threads.count_like_this_thread()
         rank.ask("join", number, self._is_spawned)
         self._number, self._rank, self._clock.rank, machine.streams.meter = number, rank, rank, meter
         if self._uses_autocast:
@@ -210,6 +216,7 @@ class Program:
 
     def _after_fork(self) -> None:
         self._is_spawned = True
+        self._threads.after_fork()
         if self._rank:  # a helper of a rank, such as a worker of a DataLoader
             self._rank.connection.close()
             self._rank = self._clock.rank = self._machine.streams.meter = None
@@ -270,17 +277,6 @@ class Program:
         with self.meter().paused():
             return original(*args)
 
-    def _wait_for_future(self, original: Callable[..., Any], future: Any) -> Any:
-        while self._rank and not c10d.is_done(future) and (work := self._rank.next_with_future(future)):
-            work.wait()
-        return original(future)
-
-    def _poll_future(self, original: Callable[..., bool], future: Any) -> bool:
-        for work in list(self._rank.pending.values()) if self._rank else []:
-            if work.future is not None and not original(future):
-                work.is_completed()
-        return original(future)
-
 
 class _Spawned(ForkProcess):
     """A process that the program wanted to spawn."""
@@ -295,45 +291,9 @@ def _fork_instead_of_spawning() -> None:
     vars(multiprocessing.context)["_default_context"]._default_context = multiprocessing.get_context("fork")
 
 
-def _flush_files() -> None:
-    """Flushes the files that the program has left open, as the interpreter would on exit."""
-    objects = gc.get_objects()  # without the inherited ones, which are frozen
-    kinds = {kind for kind in set(map(type, objects)) if issubclass(kind, io.IOBase)}
-    files = [sys.stdout, sys.stderr, *(one for one in objects if type(one) in kinds)]
-    flushes = [one.flush for one in files]
-    for action in [
-        *flushes,
-        *(one.close for one in files if type(one).__module__ in ("gzip", "bz2", "lzma")),
-        *flushes,
-    ]:
-        with contextlib.suppress(Exception):  # it may be closed
-            action()
-
-
 def _reject_rpc(*args: Any, **kwargs: Any) -> NoReturn:
     raise NotImplementedError("consim launch doesn't simulate torch.distributed.rpc; use send and recv")
 
 
 def _reject_shrinking(*args: Any, **kwargs: Any) -> NoReturn:
     raise NotImplementedError("consim launch doesn't simulate shrink_group; use new_group")
-
-
-def _pickled(value: Any) -> bytes:
-    """Pickles by value only the classes that have no name to refer to."""
-    try:
-        torch.save(value, stream := io.BytesIO(), pickle_protocol=pickle.HIGHEST_PROTOCOL)
-    except (pickle.PicklingError, AttributeError):
-        torch.save(value, stream := io.BytesIO(), importlib.import_module("cloudpickle"), pickle.HIGHEST_PROTOCOL)
-    except RuntimeError:  # torch.save rejects views of one tensor with different types
-        torch.save(_Nested(value), stream := io.BytesIO(), pickle_protocol=pickle.HIGHEST_PROTOCOL)
-    return stream.getvalue()
-
-
-class _Nested:
-    """A value that is pickled on its own."""
-
-    def __init__(self, value: Any) -> None:
-        self._data = pickle.dumps(value)
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return pickle.loads, (self._data,)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -26,7 +27,7 @@ class Proxy:
     def __init__(self, size: int, declared: Declared) -> None:
         self._size, self._declared = size, declared
         self._first_pass = 0  # bytes
-        self._sends_objects = False
+        self._sending_objects: set[int] = set()  # the idents of threads
         for name in _OBJECT_CALLS.split() if size else ():
             wrap_everywhere(dist, name, self._with_objects)
 
@@ -36,7 +37,7 @@ class Proxy:
 
     def factor(self, tensors: Iterable[Tensor], note: Callable[[str], None]) -> float:
         """Returns the factor for a message. Single numbers and pickled objects keep their size."""
-        if not self._size or self._sends_objects or all(one.numel() <= 1 for one in tensors):
+        if not self._size or threading.get_ident() in self._sending_objects or all(one.numel() <= 1 for one in tensors):
             return 1.0
         if own := size_of(self._declared.parameters()) or self._first_pass:
             return self._size / own
@@ -44,8 +45,10 @@ class Proxy:
         return 1.0
 
     def _with_objects(self, original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-        before, self._sends_objects = self._sends_objects, True
+        is_nested = (thread := threading.get_ident()) in self._sending_objects
+        self._sending_objects.add(thread)
         try:
             return original(*args, **kwargs)
         finally:
-            self._sends_objects = before
+            if not is_nested:
+                self._sending_objects.remove(thread)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import itertools
 import os
-import threading
 import time
 from collections.abc import Hashable, Sequence
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -17,17 +16,19 @@ from consim.launcher import wire
 from consim.launcher._coordinator.exchange import ANY_SOURCE, Caller
 from consim.launcher._internals import c10d, dispatcher, training
 from consim.launcher.callers import place
+from consim.launcher.wire import MAX_BUSY_WAIT, next_pause
 
 if TYPE_CHECKING:
     from consim.launcher._hardware.streams import Streams
     from consim.launcher._rank.compute import Meter
-
-MAX_BUSY_WAIT = 100 * 3600  # simulated seconds
+    from consim.launcher._rank.turns import Turns
 
 
 class Rank:
-    def __init__(self, number: int, folder: str, meter: Meter, streams: Streams, is_timing_only: bool) -> None:
-        self.number, self.meter, self._folder = number, meter, folder
+    def __init__(
+        self, number: int, folder: str, meter: Meter, streams: Streams, turns: Turns, is_timing_only: bool
+    ) -> None:
+        self.number, self.meter, self.turns, self._folder = number, meter, turns, folder
         self.streams, self.is_timing_only = streams, is_timing_only
         self.connection = wire.connect(folder)
         self.pending: dict[int, Work] = {}  # the requests that haven't been waited for, in order
@@ -36,24 +37,29 @@ class Rank:
         self.sleeps: list[tuple[str, float]] = []  # places and seconds, since the last computation or wait
         self.time = 0  # the last reading of the clock, in nanoseconds
         self._is_time_current = False
-        self._thread = threading.get_ident()
+        self.is_asking = False
+        self.messages = self.computations = 0  # all messages so far, and those that followed a computation
+        self.epoch = 0  # changes with whatever tells a loop with a poll from a busy loop
         self._requests = itertools.count()
         self._notes: set[str] = set()
         self._polled: set[Hashable] = set()  # what was polled in vain since time last passed
         self._busy_wait = 0.0
+        turns.begin(self)
 
     def is_its_thread(self) -> bool:
-        return threading.get_ident() == self._thread or training.is_in_backward()
+        """Whether the calling thread acts for the rank: the main thread, or one that has communicated."""
+        return self.turns.is_bound()
 
     def tell(self, name: str, *arguments: Any) -> None:
         """Sends a call, together with the computation that precedes it."""
-        if not self.is_its_thread():
-            reason = f"rank {self.number} ({place()}) communicates from a second thread, which can't be simulated"
-            fail(wire.connect(self._folder), reason)
+        self.turns.bind()
         computed = self.meter.take()
+        self.messages += 1
+        self.computations += bool(computed)
         if computed or name in ("wait", "charge"):
             self.sleeps.clear()
-        if computed or name in ("wait", "charge", "sleep"):
+            self.epoch += 1
+        if computed or name in ("wait", "wait_for_any", "charge", "sleep"):
             self._is_time_current, self._busy_wait = False, 0.0
             self._polled.clear()
         try:
@@ -63,10 +69,17 @@ class Rank:
 
     def ask(self, name: str, *arguments: Any) -> Any:
         self.tell(name, *arguments)
+        self.is_asking = True
         try:
             return wire.receive(self.connection)[0]
         except ConnectionError:
             _leave()
+        finally:
+            self.is_asking = False
+
+    def fail(self, reason: str) -> NoReturn:
+        """Ends the run, from any thread."""
+        fail(wire.connect(self._folder), reason)
 
     def note(self, text: str) -> None:
         if text not in self._notes and self.is_its_thread():
@@ -75,10 +88,19 @@ class Rank:
 
     def sleep(self, seconds: float) -> None:
         self.meter.synchronize()
-        self.tell("sleep", seconds)
+        if not self.turns.sleep(seconds):
+            self.pause(seconds)
         where = place()
         before = self.sleeps.pop()[1] if self.sleeps and self.sleeps[-1][0] == where else 0.0
         self.sleeps.append((where, before + seconds))
+
+    def pause(self, seconds: float) -> None:
+        """Lets time pass for all threads."""
+        self.tell("sleep", seconds)
+
+    def wait_for_any(self, requests: list[int], seconds: float) -> int:
+        """Returns the first of the requests to end, or −1 if none does within so many seconds."""
+        return int(self.ask("wait_for_any", requests, seconds))
 
     def now(self) -> int:
         if self.is_its_thread() and (self.meter.due() or not self._is_time_current):
@@ -88,15 +110,18 @@ class Rank:
     def poll_failed(self, what: Hashable) -> None:
         """Lets time pass in a busy loop, which then ends at most 1/256 too late."""
         if what in self._polled:
-            waited, pause = self._busy_wait, max(1e-6, self._busy_wait / 256)
+            waited, pause = self._busy_wait, next_pause(self._busy_wait)
             if waited > MAX_BUSY_WAIT:
                 fail(self.connection, f"deadlock: rank {self.number} ({place()}) has polled for 100 simulated hours")
             if waited > 0.01:
                 self.note(
                     f"polls without computation in between ({place()}) count as a busy loop, in which time passes"
                 )
-            self.tell("sleep", pause)
+            if not self.turns.sleep(pause):
+                self.pause(pause)
             self._busy_wait = waited + pause
+        else:
+            self.turns.offer()
         self._polled.add(what)
 
     def block_of(self, tensor: torch.Tensor) -> wire.Block:
@@ -115,7 +140,7 @@ class Rank:
         work = Work(self, caller, name, group, outputs)
         if name != "send":
             self.pending[caller.request] = work
-        if name == "collective":
+        if name == "collective" and not group.is_for_threads:
             self.on_device[caller.request] = work
         return work
 
@@ -164,7 +189,7 @@ def _fill(output: torch.Tensor, block: wire.Block) -> None:
 
 def fail(connection: Any, reason: str, traceback: str = "") -> NoReturn:
     """Ends the run. The process stays until the coordinator has read the reason."""
-    with contextlib.suppress(ConnectionError):
+    with contextlib.suppress(ConnectionError, KeyboardInterrupt):
         wire.send(connection, (0, "fail", (reason, traceback)))
         while True:
             wire.receive(connection)
@@ -200,6 +225,8 @@ class Work(c10d.Work):
 
     def _complete(self) -> None:
         is_deferred = self.is_nccl and not self.is_charged and self._rank.streams.defer(self)
+        if not (is_deferred or self.is_charged):
+            self._let_threads_run()
         if self._is_done:
             return None if is_deferred else self.charge()
         self._is_done = True
@@ -215,6 +242,16 @@ class Work(c10d.Work):
         self._outputs = ()
         if self.future is not None:
             self.future.set_result(self.value)
+
+    def _let_threads_run(self) -> None:
+        rank = self._rank
+        rank.turns.bind()
+        rank.turns.wait_for(self)
+        if self.is_nccl and (thread := rank.turns.sharing()) and thread.is_late:
+            rank.note(
+                f"a thread ({place()}) waits for NCCL on the default stream while another one computes; they overlap, "
+                "which on a GPU needs a second stream"
+            )
 
     def charge(self) -> None:
         """Waits in simulated time for a request whose values another stream has received."""

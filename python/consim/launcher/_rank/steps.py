@@ -27,6 +27,7 @@ from consim.launcher._rank.losses import ADVICE, Losses
 from consim.launcher._rank.measurer import Measurer, unobserved
 from consim.launcher._rank.proxy import Proxy
 from consim.launcher._rank.rank import Rank
+from consim.launcher._rank.turns import Thread
 
 RESERVED_NAMES = ("step", "simulated_time", "bytes_sent")
 
@@ -38,6 +39,7 @@ class Steps:
         self._measurer = Measurer(rank, record_every, declared)
         self.is_active = True  # False in a forked child
         self._done = 0
+        self._trainer: Thread | None = None
         self._uses_optimizer = self._has_inferred = self._awaits_forward = False
         self._backward_depth = self._optimizer_depth = 0
         self._forward_hook: Any = None
@@ -61,7 +63,10 @@ class Steps:
         self._probes: dict[int, int] = {}
 
     def _is_observing(self) -> bool:
-        return self.is_active and self._rank.is_its_thread()
+        """Steps belong to the thread of the latest backward pass, for as long as that runs."""
+        thread, trainer = self._rank.turns.current(), self._trainer
+        is_trainer = thread is trainer or trainer is None or trainer.has_ended
+        return self.is_active and thread is not None and is_trainer
 
     def on_send(self, tensors: Sequence[Tensor], sums: Sequence[Tensor]) -> None:
         if self._done == 0 and not self._updated and self._is_observing():
@@ -82,6 +87,9 @@ class Steps:
     def _backward(self, original: Callable[..., Any], tensors: Any, *args: Any, **kwargs: Any) -> Any:
         if self._backward_depth or not self._is_observing() or training.is_preparing_pipeline():
             return original(tensors, *args, **kwargs)
+        self._rank.turns.bind()
+        self._trainer = self._rank.turns.current()
+        self._rank.turns.offer()
         self._end_if_updated()
         self._measure_ended()
         roots = [one for one in (tensors if isinstance(tensors, (list, tuple)) else [tensors]) if torch.is_tensor(one)]
@@ -113,6 +121,7 @@ class Steps:
     def _before_update(self, optimizer: Any, args: Any, kwargs: Any) -> Any:
         if self._is_observing():
             self._optimizer_depth += 1
+            self._rank.turns.offer()
             self._rank.meter.is_in_optimizer = True
             named = {key: self._as_closure(one) if key == "closure" else one for key, one in kwargs.items()}
             return (args[0], *map(self._as_closure, args[1:2]), *args[2:]), named
@@ -232,6 +241,7 @@ class Steps:
         self._rank.tell("step", StepReport(self._done, loss, self._learning_rate, evidence, idle_seconds))
         self._rank.meter.begin_step(max(1, self._losses.passes))
         self._clear()
+        self._rank.turns.offer(is_step=True)
 
     def _measure_ended(self, is_last: bool = False) -> None:
         if self._is_observing():
@@ -248,6 +258,7 @@ class Steps:
             self._rank.tell("log", None if step == 0 and self._rank.has_communicated else step, numbers)
 
     def finish(self) -> None:
+        self._trainer = None
         trailing = itertools.takewhile(lambda sleep: sleep[0] not in self._sleeps, reversed(self._rank.sleeps))
         idle_seconds = 0.0 if self._rank.meter.due() else sum(seconds for _, seconds in trailing)
         self._end_if_updated(idle_seconds)

@@ -1,0 +1,410 @@
+"""Lets the threads of a rank run one at a time, in an order that the program and the simulated time determine.
+
+The thread that has the turn keeps it until it ends or waits: for a lock, another thread, a request or a time. The main
+thread also offers it after it has started or woken a thread, and before it communicates. The turn goes to the next
+thread that can continue, in the order of their start. If none can, simulated time passes until one can.
+
+A thread is *bound* to the rank once it has communicated. Until then it has no effect on the simulation, and it may be
+*freed* to run on its own, which is necessary if it blocks where this module can't see it, as on a socket. Only that
+decision depends on the host's timing. It can't change a result, since a free thread that communicates ends the run.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import math
+import sys
+import threading
+import time
+from collections.abc import Callable, Hashable, Iterator
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from consim.launcher._internals import training
+from consim.launcher.callers import is_own, place
+from consim.launcher.wire import next_pause
+
+if TYPE_CHECKING:
+    from consim.launcher._rank.rank import Rank, Work
+
+# Seconds on the host: between two looks at the thread that has the turn, until it counts as busy for good, and until
+# it ends the run by holding up a bound thread.
+LOOK, MAX_BUSY, MAX_STUCK = 1.0, 10.0, 60.0
+
+_monotonic, _RLock, _wait = time.monotonic, threading.RLock, threading.Condition.wait  # before they are replaced
+_NOT_STARTED = "a library has started it, or it was started before init_process_group"
+_UNSEEN = "it, or a thread that it waited for, has blocked outside Python's locks and queues, as on a socket"
+_FROM_OUTSIDE = "it has waited for a thread that runs on its own, such as a library's"
+
+
+@dataclasses.dataclass
+class Wait:
+    """A thread can continue as soon as one of `is_over`, `work` and `deadline` allows it."""
+
+    is_over: Callable[[], bool] = bool
+    work: Work | None = None
+    deadline: float = math.inf  # simulated seconds
+    is_sleep: bool = False  # and not a timeout
+    lock: Any = None
+    place: str = ""
+    is_ended_from_outside: bool = False
+
+
+@dataclasses.dataclass(eq=False)
+class Thread:
+    origin: Hashable = None  # equal for threads that run the same code
+    is_bound: bool = False
+    is_pytorchs: bool = False  # whether torch.distributed has started it
+    ident: int = 0
+    wait: Wait | None = None
+    why_free: str = ""
+    has_ended: bool = False
+    keeps_turn: bool = False
+    has_woken: bool = False  # another thread, in this turn
+    has_posted: bool = False  # a request, in this turn
+    is_late: bool = False  # whether it could have continued during another thread's computation
+    has_computed: bool = False  # before it was bound
+    time: float = 0.0  # the last deadline that it has reached
+    polled: dict[Hashable, tuple[int, float]] = dataclasses.field(default_factory=dict)
+
+
+class Turns:
+    """Has no effect until `begin`, or while the rank has one thread.
+
+    Attributes:
+        on_bind: Is called in a thread when it becomes bound.
+    """
+
+    def __init__(self) -> None:
+        self.on_bind: Callable[[Thread], None] = lambda thread: None
+        self.main = Thread(is_bound=True)
+        self._rank: Rank
+        self._binds: dict[Hashable, bool] = {}  # by origin: whether such threads were bound or freed
+        self._chooser = 0  # the ident of the thread that is passing the turn on
+        self._advances = 0  # counts what bound threads have done while others waited
+        self._idle_until = 0.0  # the last deadline that was awaited on the host, in which no simulated time passes
+        self.reset()
+
+    def reset(self) -> None:
+        """Forgets all threads, as a forked child must."""
+        self._threads: list[Thread] = []
+        self._holder: Thread | None = None
+        self._local, self._changed = threading.local(), threading.Condition(_RLock())
+
+    def begin(self, rank: Rank) -> None:
+        self._rank, self._threads, self.main.ident = rank, [self.main], threading.get_ident()
+        self._holder = self._local.thread = self.main
+
+    def end(self) -> None:
+        """Frees the remaining threads. Those that are bound never continue, like daemon threads at exit."""
+        with self._changed:
+            for thread in self._threads:
+                if not thread.is_bound:
+                    self._free(thread, "the main thread has ended")
+            self._threads, self._holder = self._threads[:1], self.main
+
+    def current(self) -> Thread | None:
+        """Returns the calling thread if it has the turn. On a GPU, autograd's own thread stands in for its caller."""
+        thread = getattr(self._local, "thread", None)
+        if thread is None and training.is_in_backward():
+            return self._holder if isinstance(threading.current_thread(), threading._DummyThread) else None
+        return thread if thread is self._holder else None
+
+    def sharing(self) -> Thread | None:
+        """Returns the calling thread if it has the turn, and there are others to which it may pass it."""
+        thread = self.current() if len(self._threads) > 1 else None
+        return thread if thread and not thread.keeps_turn else None
+
+    def is_bound(self) -> bool:
+        thread = self.current()
+        return (thread is not None and thread.is_bound) or self._chooser == threading.get_ident()
+
+    def bind(self) -> None:
+        """Lets the calling thread act for the rank, or ends the run."""
+        if self.is_bound():
+            return
+        with self._changed:
+            if (thread := self.current()) is None:
+                why = getattr(self._local, "thread", self.main).why_free or _NOT_STARTED
+                self._fail(place(), f"the thread that communicates here doesn't take turns, since {why}")
+            thread.is_bound = self._binds[thread.origin] = True
+        self.on_bind(thread)
+        if thread.time and (left := thread.time - self._now()) > 0:
+            self.sleep(left)
+
+    def add(self, origin: Hashable, is_pytorchs: bool) -> Thread | None:
+        """Returns a thread that the caller is about to start, or None if it will be free."""
+        with self._changed:
+            if self.current() is None or self._binds.get(origin) is False:
+                return None
+            self._threads.append(thread := Thread(origin, origin in self._binds, is_pytorchs, wait=_ready()))
+            return thread
+
+    @contextlib.contextmanager
+    def running(self, thread: Thread) -> Iterator[None]:
+        """Surrounds the whole life of a thread."""
+        self._local.thread, thread.ident = thread, threading.get_ident()
+        with self._changed:
+            self._await_turn(thread)
+        try:
+            if thread.is_bound:
+                self.on_bind(thread)
+            yield
+        finally:
+            with self._changed:
+                thread.has_ended = True
+                if thread is self._holder:
+                    self._remove_holder(thread)
+                else:
+                    self.on_release(thread)
+
+    @contextlib.contextmanager
+    def keeping(self, offers: bool) -> Iterator[None]:
+        """Surrounds code that wakes a thread while it holds a lock of the host, and may offer the turn afterward."""
+        thread = self.current() or Thread()
+        before, thread.keeps_turn = thread.keeps_turn, True
+        try:
+            yield
+        finally:
+            thread.keeps_turn = before
+        if offers:
+            self.offer()
+
+    def offer(self, is_step: bool = False) -> None:
+        """Lets the other threads continue if they can. Only the main thread does so without having to wait."""
+        if self.sharing() is self.main:
+            if is_step and any(one.wait and one.wait.deadline < math.inf for one in self._threads):
+                self._now()  # wakes the sleeping threads that aren't bound
+            self._block(_ready())
+
+    def before_request(self, group: Any = None) -> None:
+        """Precedes a send or a receive, or a collective of this group."""
+        self.bind()
+        self.offer()
+        if thread := self.sharing():
+            thread.has_posted = True
+            if thread.is_late:
+                self._rank.note(
+                    f"a thread ({place()}) may communicate later than on a real cluster: after a wait, it continues "
+                    "only when the main thread communicates, waits, or begins a backward pass or an update"
+                )
+            for wait in filter(None, (one.wait for one in self._threads)):
+                if (work := wait.work) and not work.is_charged and (work.kind, work.group) == ("collective", group):
+                    cause = f"another thread ({wait.place}) is in a collective of the same group"
+                    self._fail(place(), f"{cause}; give each thread a group of its own with new_group")
+
+    def wait_for(self, work: Work) -> None:
+        """Returns when the request has ended, or when nothing else can happen before that."""
+        if (thread := self.sharing()) and (thread is self.main or thread.has_posted or not self._has_ended(work)):
+            self._block(Wait(work=work))
+
+    def wait_until(self, is_over: Callable[[], bool], timeout: float | None = None, lock: Any = None) -> bool:
+        """Returns False if the caller has to wait on its own."""
+        return self._block(Wait(is_over, lock=lock), timeout)
+
+    def sleep(self, seconds: float) -> bool:
+        """Returns False if the caller has to sleep on its own."""
+        return self._block(Wait(is_sleep=True), seconds)
+
+    def poll_failed(self, what: Hashable, is_over: Callable[[], bool]) -> None:
+        """Turns a busy loop into a wait, which ends at most 1/256 too late."""
+        if thread := self.sharing():
+            epoch, waited = thread.polled.get(what, (-1, 0.0))
+            if epoch == self._rank.epoch:
+                self.wait_until(is_over, pause := next_pause(waited))
+                waited += pause
+            else:
+                self.offer()
+                waited = 0.0
+            thread.polled = {**dict(list(thread.polled.items())[-16:]), what: (self._rank.epoch, waited)}
+
+    def on_release(self, lock: Any) -> None:
+        """Precedes the release of a lock, by any thread."""
+        if any(one.wait for one in self._threads):
+            with self._changed:
+                for wait in filter(None, (one.wait for one in self._threads)):
+                    if wait.lock is lock and (thread := self.current()):
+                        thread.has_woken = True
+                    elif wait.lock is lock:
+                        wait.is_ended_from_outside = True
+                        self._changed.notify_all()
+
+    def _block(self, wait: Wait, seconds: float | None = None) -> bool:
+        with self._changed:
+            if (thread := self.sharing()) is None:
+                return False
+            advances, computations, wait.place = self._advances, self._rank.computations, place()
+            if seconds is not None:
+                is_simulated = thread.is_bound and (wait.is_sleep or self._has_bound_thread())
+                wait.deadline = max(self._now(), 0.0 if is_simulated else self._idle_until) + seconds
+            thread.wait, thread.has_woken, thread.has_posted = wait, False, False
+            try:
+                self._pass_on(thread)
+                self._await_turn(thread)
+            except BaseException:  # from a signal handler
+                thread.wait = None
+                self.end()
+                raise
+            if wait.is_ended_from_outside and not thread.why_free:
+                self._after_wait_for_outside(thread, self._advances != advances)
+            could_continue = wait.work is not None or wait.deadline <= thread.time
+            thread.is_late = thread is not self.main and could_continue and self._rank.computations != computations
+            return not thread.why_free
+
+    def _after_wait_for_outside(self, thread: Thread, have_others_run: bool) -> None:
+        if thread.is_bound and (have_others_run or thread is not self.main):
+            self._fail(place(), f"while its threads communicate, {_FROM_OUTSIDE}")
+        for other in [one for one in self._threads if one.wait and one.wait.deadline < math.inf and not one.is_bound]:
+            self._free(other, _FROM_OUTSIDE)
+        if not thread.is_bound:
+            self._free(thread, _FROM_OUTSIDE)
+
+    def _pass_on(self, previous: Thread) -> None:
+        index = self._threads.index(previous) + 1
+        order, self._holder = self._threads[index:] + self._threads[:index], None
+        with self._choosing():
+            chosen = None
+            while chosen is None and self._holder is None:
+                waiting = [(one, one.wait) for one in order if one.wait]
+                chosen = next((one for one, wait in waiting if self._can_continue(one, wait)), None)
+                chosen = chosen or self._idle(waiting)
+        if chosen and chosen.wait:
+            if not chosen.wait.is_over() and chosen.wait.deadline < math.inf:
+                chosen.time = chosen.wait.deadline
+            self._advances += chosen.is_bound and chosen is not previous and not chosen.wait.is_ended_from_outside
+            self._holder = chosen
+            self._changed.notify_all()
+
+    def _can_continue(self, thread: Thread, wait: Wait) -> bool:
+        if wait.work:  # a single bound thread needs no polls
+            return wait.work.is_charged or (self._has_bound_thread() and self._has_ended(wait.work))
+        if wait.is_over():
+            return True
+        is_exact = thread.is_bound and wait.deadline < math.inf
+        return wait.deadline <= (self._now() if is_exact else self._rank.time / 1e9)
+
+    def _idle(self, waiting: list[tuple[Thread, Wait]]) -> Thread | None:
+        """Lets time pass, and returns a thread that can then continue, if it knows one."""
+        works = {wait.work.caller.request: one for one, wait in waiting if wait.work}
+        timed = [(one, wait) for one, wait in waiting if wait.deadline < math.inf]
+        if works and not self._has_bound_thread():
+            for _, wait in timed[:1]:
+                self._rank.tell("hint", f"a thread ({wait.place}) that hasn't communicated sleeps during such a wait")
+            timed = []
+        first, wait = min(timed, key=lambda pair: pair[1].deadline, default=(None, Wait()))
+        if works:
+            if len(works) == 1 and first is None:
+                return works.popitem()[1]
+            self._advances += 1
+            return works.get(self._rank.wait_for_any(list(works), wait.deadline - self._now()), first)
+        if any(one.is_bound and (other.is_sleep or one is not self.main) for one, other in timed):
+            self._advances += 1
+            self._rank.pause(max(0.0, wait.deadline - self._now()))
+            return first
+        return first if self._wait_on_host(waiting, wait.deadline) else None
+
+    def _wait_on_host(self, waiting: list[tuple[Thread, Wait]], deadline: float) -> bool:
+        """Returns whether the deadline was reached before a free thread has woken one of the waiting ones."""
+        if deadline == math.inf and self._has_bound_thread() and threading.active_count() <= len(self._threads):
+            places = ", ".join(wait.place for _, wait in waiting)
+            self._rank.fail(f"deadlock: the threads of rank {self._rank.number} wait for each other ({places})")
+        end = _monotonic() + deadline - max(self._idle_until, self._rank.time / 1e9)
+        while self._holder is None and not any(wait.is_over() for _, wait in waiting):
+            if (left := end - _monotonic()) <= 0:
+                self._idle_until = max(self._idle_until, deadline)
+                return True
+            is_released = any(wait.is_ended_from_outside for _, wait in waiting)  # or about to be
+            _wait(self._changed, min(left, 1e-4 if is_released else 0.05))
+        return False
+
+    def _await_turn(self, thread: Thread) -> None:
+        start, watch = _monotonic(), _Watch()
+        while self._holder is not thread and not thread.why_free:
+            if not _wait(self._changed, LOOK) and (holder := self._holder) and holder is not thread:
+                watch.look(holder, None if self._rank.is_asking else self._rank.messages)
+                if watch.is_stuck and thread in self._threads:
+                    self._on_stuck(holder, thread, _monotonic() - start, watch.stuck_seconds)
+        thread.wait = None
+
+    def _on_stuck(self, holder: Thread, thread: Thread, waited: float, stuck_seconds: float) -> None:
+        """The holder of the turn may be waiting for this thread, in a way that can't be seen."""
+        wait = thread.wait or Wait()
+        if not holder.is_bound:
+            self._free(holder, _UNSEEN)
+        elif not thread.is_bound:
+            if wait.is_over() or waited > wait.deadline - max(self._idle_until, self._rank.time / 1e9):
+                self._free(thread, _UNSEEN)
+        elif stuck_seconds >= MAX_STUCK:
+            self._fail(
+                wait.place,
+                f"this thread has waited {MAX_STUCK:.0f} s for another one, which is in a busy loop or has blocked "
+                "outside Python's locks and queues; wait with join, an Event or a Queue",
+            )
+
+    def _free(self, thread: Thread, why: str) -> None:
+        thread.why_free = why
+        self._binds.setdefault(thread.origin, False)
+        if thread is self._holder:
+            self._remove_holder(thread)
+        else:
+            self._threads = [one for one in self._threads if one is not thread]
+        self._changed.notify_all()
+
+    def _remove_holder(self, thread: Thread) -> None:
+        index = self._threads.index(thread)
+        self._threads = [one for one in self._threads if one is not thread]
+        self._pass_on(self._threads[index - 1])
+
+    @contextlib.contextmanager
+    def _choosing(self) -> Iterator[None]:
+        """Lets the calling thread question the coordinator without becoming bound."""
+        before, self._chooser = self._chooser, threading.get_ident()
+        try:
+            yield
+        finally:
+            self._chooser = before
+
+    def _now(self) -> float:
+        with self._choosing():
+            return self._rank.now() / 1e9
+
+    def _has_ended(self, work: Work) -> bool:
+        return work.is_charged or bool(self._rank.ask("poll", work.caller.request))
+
+    def _has_bound_thread(self) -> bool:
+        """Whether there is one besides the main thread."""
+        return any(one.is_bound for one in self._threads[1:])
+
+    def _fail(self, where: str, cause: str) -> NoReturn:
+        self._rank.fail(f"the threads of rank {self._rank.number} ({where}) have no reproducible order: {cause}")
+
+
+def _ready() -> Wait:
+    return Wait(lambda: True)
+
+
+class _Watch:
+    """Tells from repeated looks whether the holder of the turn is getting nowhere.
+
+    Attributes:
+        is_stuck: Whether it has used next to no CPU time since the last look, or very much without a message.
+        stuck_seconds: How long it has been blocked, or within one function of the program.
+    """
+
+    def __init__(self) -> None:
+        self.is_stuck, self.stuck_seconds = False, 0.0
+        self._state: Any = None
+        self._code: Any = None
+        self._first = self._last = 0.0
+
+    def look(self, holder: Thread, messages: int | None) -> None:
+        frame = sys._current_frames().get(holder.ident)  # None if the thread couldn't be started
+        used = time.clock_gettime(time.pthread_getcpuclockid(holder.ident)) if frame else 0.0
+        if messages is None or (holder, messages) != self._state:
+            self._state, self._first, self.is_stuck, self.stuck_seconds = (holder, messages), used, False, 0.0
+        else:
+            is_blocked = used - self._last < LOOK / 500
+            self.is_stuck = is_blocked or used - self._first > MAX_BUSY
+            is_in_place = is_blocked or (frame is not None and frame.f_code is self._code and is_own(frame))
+            self.stuck_seconds = self.stuck_seconds + LOOK if is_in_place else 0.0
+        self._last, self._code = used, frame and frame.f_code
