@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from types import BuiltinFunctionType, FrameType, FunctionType
 from typing import Any
 
-from consim._fingerprint.installed import is_library_file
+from consim._fingerprint.installed import is_installed, is_library_file
 
 Globals = list[dict[str, Any]]
 
@@ -31,6 +31,13 @@ def own_globals(launched: str) -> Globals:
     """Returns the globals of the user's modules that are already imported, given the launched package."""
     modules = [(names, str(names.get("__name__")).partition(".")[0]) for names in _all_globals()]
     return [names for names, package in modules if package == launched or _is_own(names.get("__file__"), package)]
+
+
+def library_globals_with(values: list[Any]) -> Globals:
+    """Returns the globals of installed modules that have imported one of these objects by name."""
+    ids = set(map(id, values))
+    found = [names for names in _all_globals() if not ids.isdisjoint(map(id, list(names.values())))]
+    return [names for names in found if is_installed(names.get("__file__") or "")]
 
 
 def find_imports(more: Globals) -> None:
