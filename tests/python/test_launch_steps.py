@@ -340,6 +340,7 @@ class Declared(unittest.TestCase):
             dist.all_reduce(count := torch.tensor(5.0))
             total = (model(torch.zeros(5, 8)) - 1).square().sum()
             (total / count).backward()
+            dist.all_reduce(model.weight.grad)
             torch.optim.SGD(model.parameters(), 0.1).step()
             if declares:
                 consim.end_step(total / 5)

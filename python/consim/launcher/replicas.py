@@ -15,15 +15,20 @@ class Evidence(NamedTuple):
     has_loss: bool
     origin: int | None  # a checksum of the parameters before the first step
     sends_activations: bool
+    sends_in_forward: bool = False  # tensors that may be activations, such as detached ones
+    wrapped: tuple[int, ...] = ()  # the ranks among which DDP or FSDP replicates all its parameters
 
 
 def caveat(by_rank: Mapping[int, Evidence]) -> str:
-    """Returns the note for a distance above 0 between ranks that nothing proves to be replicas, or ""."""
-    if not any(one.declared is None and one.sends_activations for one in by_rank.values()):
+    """Returns the note for a distance between ranks that nothing proves to be replicas, or ""."""
+    ones = by_rank.values()
+    if not any(one.declared is None and (one.sends_activations or one.sends_in_forward) for one in ones):
+        return ""
+    if len(ones) == 1 or all(by_rank.keys() <= set(one.wrapped) for one in ones):
         return ""
     return (
-        "the ranks exchange activations, and count as replicas only because they start from the same parameters; if "
-        f"they hold parts of one model, the consensus distance has no meaning{DECLARE}"
+        "the ranks exchange tensors within their forward or backward passes; if they hold parts of one model, as in "
+        f"tensor parallelism, the consensus distance has no meaning{DECLARE}"
     )
 
 

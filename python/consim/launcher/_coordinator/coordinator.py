@@ -21,6 +21,7 @@ from consim.launcher import wire
 from consim.launcher._coordinator import gpus
 from consim.launcher._coordinator.copies import Copies
 from consim.launcher._coordinator.exchange import ANY_SOURCE, AmongCopies, Caller, Exchange
+from consim.launcher._coordinator.outcome import Outcome, Replicas
 from consim.launcher._coordinator.processes import Processes, ending
 from consim.launcher._coordinator.table import Measure, StepReport, Table
 from consim.launcher._operators import registry
@@ -89,6 +90,7 @@ class Coordinator:
         self._function, self._size = function, 1 if self._has_copies else settings["ranks"]
         self._exchange = AmongCopies() if self._has_copies else Exchange()
         self._table = Table(run, self._size, settings["record_every"], settings["timing_only"])
+        self._outcome = Outcome(self._table.note)
         self._host = gpus.choose(settings)
         self._ranks: dict[int, _Rank] = {}
         self._connected: dict[int, _Rank] = {}  # by file descriptor
@@ -141,6 +143,8 @@ class Coordinator:
                     self._table.note(f"a send or collective of {unmatched} was never matched by the other ranks")
                 if not any(self._table.steps) and not self._run.settings()["counts_operators"]:
                     self._table.note("cluster.step_time applies to steps, but no backward pass led to an update")
+                training = sum(map(bool, self._table.steps)) * (self._run.settings()["ranks"] // self._size)
+                self._outcome.finish(training, self._table.largest_parameter)
                 return "complete", ""
             is_finished = self._advance()
             if problem := self._run.check_output():
@@ -311,6 +315,7 @@ class Coordinator:
 
     def on_send(self, rank: _Rank, caller: Caller, to: int, channel: Any, block: Block, timing: Timing) -> None:
         rank.posted[caller.request] = _Posted(f"send with tag {channel[1]} ({caller.place})", [to])
+        self._outcome.send(rank.number, [to], [block])
         self._exchange.send(caller, to, self._channels[channel], block)
         self._run.send(rank.number, caller.request, to, self._channels[channel], timing.bytes(block.spec))
 
@@ -321,6 +326,7 @@ class Coordinator:
         self._run.receive(rank.number, caller.request, source, self._channels[channel])
 
     def on_collective(self, rank: _Rank, caller: Caller, group: Group, call: Collective) -> Any:
+        self._outcome.send(rank.number, group.ranks, call.inputs)
         number = self._exchange.join(caller, group, call)
         rank.posted[caller.request] = _Posted(f"{call.operation} ({caller.place})", group.ranks, (group, number))
         own = call.outputs if "scatter" in call.operation or not call.inputs else [one.spec for one in call.inputs]
@@ -358,6 +364,12 @@ class Coordinator:
 
     def on_sleep(self, rank: _Rank, seconds: float) -> None:
         self._run.sleep(rank.number, seconds)
+
+    def on_backward(self, rank: _Rank) -> None:
+        self._outcome.begin_training(rank.number)
+
+    def on_checksums(self, rank: _Rank, step: int, checksums: dict[Replicas, int]) -> Any:
+        return lambda progress: self._outcome.compare(step, checksums)
 
     def on_step(self, rank: _Rank, report: StepReport) -> Any:
         rank.step += 1

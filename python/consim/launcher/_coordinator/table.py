@@ -80,7 +80,7 @@ class Table:
     def __init__(self, run: _engine.ScriptRun, ranks: int, record_every: int = 1, is_timing_only: bool = False) -> None:
         self._run, self._record_every, self._is_timing_only = run, record_every, is_timing_only
         self.steps = [0] * ranks
-        self.parameters = 0
+        self.parameters = self.largest_parameter = 0  # elements
         self._model_bytes: dict[int, int] = {}  # by rank
         self.has_diverged = False
         self._running = set(range(ranks))
@@ -132,6 +132,7 @@ class Table:
         row.reports[rank] = report
         row.is_finite &= measure.is_finite
         self.parameters = max(self.parameters, sum(measure.sizes))
+        self.largest_parameter = max([self.largest_parameter, *measure.sizes])
         self._model_bytes[rank] = max(self._model_bytes.get(rank, 0), measure.bytes)
         if measure.model is None:
             return self._give_up(row, measure.obstacle)
@@ -140,7 +141,10 @@ class Table:
                 row.groups[members] = self._begin(measure.sizes, measure.model)
             if measure.sizes != row.groups[members].sizes:
                 return self._give_up(row, f"the model's shapes differ between ranks{replicas.DECLARE}")
-            row.groups[members].add(measure.model.flat())
+            try:
+                row.groups[members].add(measure.model.flat())
+            except Exception as error:  # an observer must not end the run
+                self._give_up(row, f"comparing the models raised {type(error).__name__}: {error}".splitlines()[0])
 
     def _begin(self, sizes: tuple[int, ...], model: Block) -> _Replicas:
         width, cause = model.spec.shape.numel(), "the model is large"
@@ -231,7 +235,7 @@ class Table:
         if row.is_comparable:
             distance = math.sqrt(sum(one.squares / one.count for one in row.groups.values()))
             values["consensus_distance"] = growing["max_consensus_distance"] = distance
-            if distance > 0 and (caveat := replicas.caveat(evidence)):
+            if caveat := replicas.caveat(evidence):
                 self.note(caveat)
             values["parameter_norm"] = math.hypot(*(float(one.mean.norm()) for one in row.groups.values()))
         self._latest.update({name: max(new, self._latest[name]) for name, new in growing.items() if new == new})

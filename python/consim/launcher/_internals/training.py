@@ -67,6 +67,31 @@ def is_sharded(parameter: torch.Tensor) -> bool:
     return any(hasattr(parameter, name) for name in ("placements", "_is_flat_param", "_fsdp_flattened"))
 
 
+def replicated_by(wrapper: Any) -> tuple[Any, list[torch.Tensor]]:
+    """Returns the group in which a DDP or FSDP1 module averages gradients, and the parameters that these belong to.
+
+    There are none if a custom hook has replaced the averaging, as for gossip or local SGD.
+    """
+    hooks = [hook for hook, _ in vars(wrapper).get("_comm_hooks", [(vars(wrapper).get("_comm_hook"), None)]) if hook]
+    if not all(str(getattr(hook, "__module__", "")).endswith(".default_hooks") for hook in hooks):
+        return None, []
+    if isinstance(wrapper, torch.nn.parallel.DistributedDataParallel):
+        return wrapper.process_group, wrapper._module_parameters
+    is_whole = wrapper.sharding_strategy.name == "NO_SHARD" and "_inter_node_pg" not in vars(wrapper)
+    group = wrapper.process_group if is_whole else vars(wrapper).get("_inter_node_pg")
+    if group is None or wrapper._handle is None:
+        return None, []
+    return group, [wrapper._handle.flat_param, *(wrapper._handle.flat_param._params or [])]
+
+
+def reads_tensors_after(nodes: list[Any], number: int) -> bool:
+    """Whether a forward pass had begun when this node number was next, and then computed with more than scalars."""
+    numbered = [(node._sequence_nr(), node) for node in nodes if not hasattr(node, "variable")]
+    inputs = (given for own, node in numbered if own >= number for given, _ in node.next_functions if given)
+    has_begun = any(own < number for own, _ in numbered)
+    return has_begun and any(len(one.shape) for given in inputs for one in given._input_metadata)
+
+
 def local_shard(parameter: Any) -> torch.Tensor:
     shard: torch.Tensor = getattr(parameter, "_local_tensor", parameter)
     return shard

@@ -9,8 +9,9 @@ import timeit
 from types import FrameType
 from typing import Any
 
+from consim.launcher._rank.host_clock import HostClock
 from consim.launcher._rank.rank import Rank
-from consim.launcher.callers import ByCaller, Globals, is_own, substitute
+from consim.launcher.callers import ByCaller, Globals, is_own, library_globals_with, substitute
 
 # These modules of libraries only report the speed of training.
 REPORTERS = {"transformers.trainer", "transformers.trainer_utils"}
@@ -26,6 +27,9 @@ class Clock:
 
     def __init__(self, ranks: int) -> None:
         self.rank: Rank | None = None
+        self.of_host = HostClock()
+        self._importers = library_globals_with([time.time, time.monotonic, time.perf_counter])
+        self.notes: dict[str, None] = {}
         self._epoch = int(time.time()) * 10**9
         self._real_sleep = time.sleep
         self._ends = memoryview(mmap.mmap(-1, 8 * ranks)).cast("q")  # of spawned ranks, for their parent
@@ -34,12 +38,18 @@ class Clock:
 
     def install(self, imported: Globals) -> None:
         """`imported` holds the globals of code that may have imported the functions before the launch."""
-        simulated: dict[Any, Any] = {time.sleep: self._sleep}
+        simulated: dict[Any, Any] = {}
         for name, origin in (("time", self._epoch), ("monotonic", 0), ("perf_counter", 0)):
             simulated[getattr(time, name)] = lambda origin=origin: (origin + self.read()) / 10**9
             simulated[getattr(time, f"{name}_ns")] = lambda origin=origin: origin + self.read()
-        replacements = {id(real): ByCaller(real, own, _has_simulated_time) for real, own in simulated.items()}
-        substitute(replacements, [vars(time), vars(timeit), *imported])
+        replacements = {id(real): ByCaller(real, own, self._reads_simulated_time) for real, own in simulated.items()}
+        replacements[id(time.sleep)] = ByCaller(time.sleep, self._sleep, _has_simulated_time)
+        substitute(replacements, [vars(time), vars(timeit), *imported, *self._importers])
+
+    def _reads_simulated_time(self, frame: FrameType) -> bool:
+        if not (is_simulated := _has_simulated_time(frame)) and self.rank and self.rank.is_its_thread():
+            self.of_host.on_read(frame, self.notes.setdefault)
+        return is_simulated
 
     def read(self) -> int:
         """Returns the time in nanoseconds."""

@@ -47,9 +47,9 @@ class Losses:
 
     def on_backward(self, roots: Sequence[Tensor], nodes: Sequence[Any]) -> None:
         self.passes += 1
-        if len(roots) != 1 or roots[0].numel() != 1 or self._rank.is_timing_only:
-            return
         with unobserved(self._rank):
+            if len(roots) != 1 or roots[0].numel() != 1 or self._rank.is_timing_only:
+                return
             scales = (node.metadata.get(_SCALE) for node in nodes if self._uses_scaler)
             self._values.append(float(roots[0].detach()) / next(filter(None, scales), 1.0))
             if self._counts:
@@ -69,8 +69,8 @@ class Losses:
     def _scale(self, original: Callable[..., Any], scaler: Any, *args: Any, **kwargs: Any) -> Any:
         """Marks the autograd nodes that scale a loss."""
         scaled = original(scaler, *args, **kwargs)
-        for one in scaled if isinstance(scaled, (list, tuple)) else [scaled]:
-            if isinstance(one, Tensor) and one.grad_fn is not None and scaler.is_enabled():
-                with unobserved(self._rank):
+        with unobserved(self._rank):
+            for one in scaled if isinstance(scaled, (list, tuple)) else [scaled]:
+                if isinstance(one, Tensor) and one.grad_fn is not None and scaler.is_enabled():
                     self._uses_scaler, one.grad_fn.metadata[_SCALE] = True, scaler.get_scale()
         return scaled

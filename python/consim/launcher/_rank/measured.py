@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import zlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence, Sized
 from typing import Any
 
 import torch
@@ -167,20 +167,43 @@ class Witness:
 
     def __init__(self) -> None:
         self._origin: int | None = None
-        self._sends_activations = False
+        self._sends_activations = self._sends_in_forward = False
+        self._wrapped: tuple[int, ...] = ()
+        self._moments: dict[int, set[int]] = {}  # the memory of sent tensors, by the number of the next autograd node
         self._sent: list[Any] = []  # the autograd nodes of the latest tensors that were sent
 
     def on_send(self, tensors: Sequence[Tensor]) -> None:
         large = [one for one in tensors if one.numel() > 1]
         self._sends_activations |= bool(large) and training.is_in_custom_function()
         self._sent = [*self._sent[-100:], *(one.grad_fn for one in large if one.grad_fn is not None)]
+        for one in tensors:
+            if one.is_floating_point() and (one.numel() > 1 or one.requires_grad) and not training.is_in_backward():
+                self._moments.setdefault(training.next_node_number(), set()).add(_memory_of(one))
 
-    def on_backward(self, leaves: Iterable[Tensor], nodes: Sequence[Any]) -> None:
+    def on_backward(self, leaves: Collection[Tensor], nodes: list[Any]) -> None:
         if self._origin is None:
             read = [one for one in leaves if isinstance(one, nn.Parameter)]
             self._origin = zlib.crc32(repr(sorted(checksums(read).values())).encode())
         self._sends_activations |= not set(self._sent).isdisjoint(nodes)
+        parameters = {_memory_of(one) for one in leaves if isinstance(one, nn.Parameter)}
+        moments = (number for number, memory in self._moments.items() if memory - parameters)
+        self._sends_in_forward = self._sends_in_forward or any(
+            training.reads_tensors_after(nodes, one) for one in moments
+        )
+
+    def on_wrapped(self, parameters: Sequence[Tensor], replicas: Mapping[tuple[str, tuple[int, ...]], Sized]) -> None:
+        self._wrapped = next((ranks for (_, ranks), ones in replicas.items() if len(ones) == len(parameters)), ())
 
     def end_step(self, declared: tuple[int, ...] | None, has_loss: bool) -> Evidence:
-        self._sent = []
-        return Evidence(declared, has_loss, self._origin, self._sends_activations)
+        self._sent, self._moments = [], {}
+        return Evidence(
+            declared, has_loss, self._origin, self._sends_activations, self._sends_in_forward, self._wrapped
+        )
+
+
+def _memory_of(tensor: Tensor) -> int:
+    return (
+        tensor.untyped_storage().data_ptr()
+        if type(tensor) in (Tensor, nn.Parameter) and has_values(tensor)
+        else id(tensor)
+    )

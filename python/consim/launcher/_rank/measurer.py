@@ -16,17 +16,25 @@ from consim.launcher._coordinator.table import Measure
 from consim.launcher._internals import dispatcher
 from consim.launcher._rank import measured
 from consim.launcher._rank.rank import Rank
+from consim.launcher._rank.wrappers import Wrappers
 from consim.launcher.replicas import DECLARE
 
+_COMPARED_EVERY = 16  # steps, besides the powers of two
 _EVALUATED = "the parameters after the last step may be those of an evaluation; call consim.end_step after each step"
 
 
 @contextlib.contextmanager
 def unobserved(rank: Rank) -> Iterator[None]:
     """Hides the block from the program: its operators aren't counted, and its errors become notes."""
+    with harmless(rank), rank.meter.paused(), dispatcher.without_function_modes(), dispatcher.without_cpu_autocast():
+        yield
+
+
+@contextlib.contextmanager
+def harmless(rank: Rank) -> Iterator[None]:
+    """Turns the errors of a block that runs no operators into notes."""
     try:
-        with rank.meter.paused(), dispatcher.without_function_modes(), dispatcher.without_cpu_autocast():
-            yield
+        yield
     except Exception as error:
         reason = f"{type(error).__name__}: {error}".splitlines()[0]
         rank.note(f"some values are missing, since measuring the model or the loss raised {reason}")
@@ -44,6 +52,7 @@ class _Ended:
 class Measurer:
     def __init__(self, rank: Rank, record_every: int, declared: measured.Declared) -> None:
         self._rank, self._record_every, self._declared = rank, record_every, declared
+        self.wrappers = Wrappers()
         self._ended: _Ended | None = None
         self._sizes: tuple[int, ...] = ()
         self._unreported: Measure | None = None
@@ -76,6 +85,8 @@ class Measurer:
         if self._sizes and measure.sizes and measure.sizes != self._sizes:
             self._rank.note("the steps update different parameters; each row describes those of its own step")
         self._sizes = measure.sizes
+        if ended.step == 1 or not is_last:  # afterward, one rank may load another model
+            self._compare_replicas(ended)
         self._unreported = measure if ended.step % self._record_every else None
         self._rank.tell("measure", None if self._unreported else measure)
 
@@ -84,18 +95,25 @@ class Measurer:
         if self._unreported:
             self._rank.tell("last_step", self._unreported)
 
+    def _compare_replicas(self, ended: _Ended) -> None:
+        is_due = ended.step % _COMPARED_EVERY == 0 or ended.step & (ended.step - 1) == 0
+        if is_due and not self._rank.is_timing_only:
+            with unobserved(self._rank):
+                if checksums := self.wrappers.checksums(ended.parameters):
+                    self._rank.tell("checksums", ended.step, checksums)
+
     def _checksums(self, parameters: list[Tensor]) -> dict[int, int]:
         with unobserved(self._rank):
             return measured.checksums(parameters)
         return {}
 
     def _measure(self, parameters: list[Tensor]) -> Measure:
-        size = measured.size_of(parameters)
-        if self._rank.is_timing_only:
-            return Measure(tuple(one.numel() for one in parameters), None, bytes=size)
-        if not parameters:
-            return Measure((), None, obstacle=f"a step has no known parameters{DECLARE}")
         with unobserved(self._rank):
+            size = measured.size_of(parameters)
+            if self._rank.is_timing_only:
+                return Measure(tuple(one.numel() for one in parameters), None, bytes=size)
+            if not parameters:
+                return Measure((), None, obstacle=f"a step has no known parameters{DECLARE}")
             if caveat := self._declared.caveat():
                 self._rank.note(caveat)
             return measured.measure(parameters, self._declared.replicas)._replace(bytes=size)

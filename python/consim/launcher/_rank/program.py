@@ -149,7 +149,13 @@ class Program:
             self._steps.finish()
             if work := next(iter(rank.pending.values()), None):
                 rank.note(f"a {work.kind} ({work.caller.place}) was never waited for, so its tensors didn't change")
-            for text in [*self._notes, *rank.meter.notes(), *self._machine.notes, *self._threads.notes]:
+            for text in [
+                *self._notes,
+                *rank.meter.notes(),
+                *self._machine.notes,
+                *self._threads.notes,
+                *self._clock.notes,
+            ]:
                 rank.note(text)
             if self._settings["counts_operators"]:
                 rank.tell("memory", self._machine.memory.peak)
@@ -210,7 +216,7 @@ class Program:
         machine.place(number)
         self._has_joined = True
         proxy = Proxy(settings["message_size"], self.declared)
-        self._steps = Steps(rank, settings["record_every"], self.declared, proxy)
+        self._steps = Steps(rank, settings["record_every"], self.declared, proxy, self._clock.of_host)
         member = Member(rank, self._steps.on_send, proxy)
         c10d.register_backends(lambda name, ranks, store: SimulatedGroup(member, wire.Group(name, ranks), store))
 

@@ -23,18 +23,22 @@ from consim.launcher._coordinator.table import StepReport
 from consim.launcher._internals import training
 from consim.launcher._internals.patching import wrap
 from consim.launcher._rank import measured
+from consim.launcher._rank.host_clock import HostClock
 from consim.launcher._rank.losses import ADVICE, Losses
-from consim.launcher._rank.measurer import Measurer, unobserved
+from consim.launcher._rank.measurer import Measurer, harmless, unobserved
 from consim.launcher._rank.proxy import Proxy
 from consim.launcher._rank.rank import Rank
 from consim.launcher._rank.turns import Thread
 
 RESERVED_NAMES = ("step", "simulated_time", "bytes_sent")
+_ON_META = "tensors on the meta device take no device memory and ignore autocast; call to_empty first"
 
 
 class Steps:
-    def __init__(self, rank: Rank, record_every: int, declared: measured.Declared, proxy: Proxy) -> None:
-        self._rank, self._declared, self._proxy = rank, declared, proxy
+    def __init__(
+        self, rank: Rank, record_every: int, declared: measured.Declared, proxy: Proxy, host_clock: HostClock
+    ) -> None:
+        self._rank, self._declared, self._proxy, self._host_clock = rank, declared, proxy, host_clock
         self._losses, self._witness = Losses(rank), measured.Witness()
         self._measurer = Measurer(rank, record_every, declared)
         self.is_active = True  # False in a forked child
@@ -70,8 +74,9 @@ class Steps:
 
     def on_send(self, tensors: Sequence[Tensor], sums: Sequence[Tensor]) -> None:
         if self._done == 0 and not self._updated and self._is_observing():
-            self._witness.on_send(tensors)
-            self._losses.on_sum(sums)
+            with harmless(self._rank):
+                self._witness.on_send(tensors)
+                self._losses.on_sum(sums)
 
     def _grad(self, original: Callable[..., Any], outputs: Any, inputs: Any, *args: Any, **kwargs: Any) -> Any:
         inputs = list(inputs) if isinstance(inputs, Iterator) else inputs
@@ -92,17 +97,7 @@ class Steps:
         self._rank.turns.offer()
         self._end_if_updated()
         self._measure_ended()
-        roots = [one for one in (tensors if isinstance(tensors, (list, tuple)) else [tensors]) if torch.is_tensor(one)]
-        nodes = _graph(roots)
-        leaves = [node.variable for node in nodes if hasattr(node, "variable") and node.variable.requires_grad]
-        self._leaves.update({id(leaf): leaf for leaf in leaves})
-        self._losses.on_backward(roots, nodes)
-        self._proxy.on_backward(leaves)
-        if leaves and leaves[0].is_meta:
-            self._rank.note("tensors on the meta device take no device memory and ignore autocast; call to_empty first")
-        if self._done == 0:
-            with unobserved(self._rank):
-                self._witness.on_backward(self._leaves.values(), nodes)
+        leaves = self._before_backward(tensors if isinstance(tensors, (list, tuple)) else [tensors])
         self._backward_depth += 1
         try:
             with self._rank.meter.backward(leaves):
@@ -111,6 +106,25 @@ class Steps:
             self._backward_depth -= 1
             self._probes = self._probe()
             self._watch_forward()
+
+    def _before_backward(self, outputs: Sequence[Any]) -> list[Tensor]:
+        """Returns the tensors that the pass will differentiate."""
+        roots, nodes, leaves = list(filter(torch.is_tensor, outputs)), [], []
+        with harmless(self._rank):
+            nodes = _graph(roots)
+            leaves = [node.variable for node in nodes if hasattr(node, "variable") and node.variable.requires_grad]
+            self._leaves.update({id(leaf): leaf for leaf in leaves})
+            self._proxy.on_backward(leaves)
+            self._host_clock.on_backward()
+            if leaves and leaves[0].is_meta:
+                self._rank.note(_ON_META)
+        if self._done == 0:
+            if not self._losses.passes:
+                self._rank.tell("backward")
+            with unobserved(self._rank):
+                self._witness.on_backward(self._leaves.values(), nodes)
+        self._losses.on_backward(roots, nodes)
+        return leaves
 
     def _probe(self) -> dict[int, int]:
         if not (self._uses_optimizer or self._declared.has_manual_steps):
@@ -161,7 +175,9 @@ class Steps:
             with unobserved(self._rank):
                 rate = optimizer.param_groups[0].get("lr")
                 self._learning_rate = math.nan if rate is None else float(rate)
-        self._updated.append([one for group in optimizer.param_groups for one in group["params"]])
+        self._updated.append([])
+        with harmless(self._rank):
+            self._updated[-1] += [one for group in optimizer.param_groups for one in group["params"]]
         if self._done == 1 and self._has_inferred and not self._uses_optimizer:
             self._rank.note(
                 "a change of the parameters before the first Optimizer.step counts as an extra step" + ADVICE
@@ -187,7 +203,7 @@ class Steps:
         is_training = module.training and torch.is_grad_enabled()
         if not (self._awaits_forward or is_training) or self._backward_depth or not self._is_observing():
             return
-        if next(module.parameters(), None) is None:
+        if not self._has_parameters(module):
             return
         if self._awaits_forward:
             self._end_if_updated()
@@ -202,6 +218,11 @@ class Steps:
         if is_training or not self._measurer.is_due():
             self._forward_hook.remove()
             self._forward_hook = None
+
+    def _has_parameters(self, module: nn.Module) -> bool:
+        with harmless(self._rank):
+            return any(True for _ in module.parameters())
+        return False
 
     def _is_updated(self) -> bool:
         return bool(self._updated) or any(self._probes.get(key, now) != now for key, now in self._probe().items())
@@ -234,6 +255,8 @@ class Steps:
         with unobserved(self._rank):
             parameters = self._declared.parameters() or measured.inferred(self._leaves, self._updated, self._model)
             parameters = measured.without_placeholders(parameters, self._leaves)
+            if self._done == 1:
+                self._witness.on_wrapped(parameters, self._measurer.wrappers.replicas(parameters))
         self._measurer.end_step(self._done, parameters)
         self._sleeps.update(place for place, _ in self._rank.sleeps)
         evidence = self._witness.end_step(self._declared.replicas, loss is not None)
