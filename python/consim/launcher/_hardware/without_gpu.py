@@ -10,7 +10,7 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-from consim.launcher._hardware import autocast, sync_batch_norm
+from consim.launcher._hardware import attention, autocast, sync_batch_norm
 from consim.launcher._hardware.devices import OnCpu
 from consim.launcher._hardware.placement import HOST
 from consim.launcher._hardware.shard_seeds import ShardSeeds
@@ -48,6 +48,7 @@ def install(
     gpu.avoid_gpu_libraries()
     gpu.use_tracker(ShardSeeds)
     gpu.checkpoint_as_on_gpu(lambda: devices.uses_cuda)
+    attention.install()
     autocast.install()
 
 
