@@ -86,6 +86,11 @@ def by_lock():
         pass
 
 
+def by_library():
+    source = "import threading, torch.distributed as dist\ndef run(f): (t := threading.Thread(target=f)).start(); t.join()"
+    library(source)["run"](swap)
+
+
 def by_future():
     future = torch.futures.Future()
     started(lambda: future.set_result(swap()))
@@ -144,7 +149,7 @@ class Threads(unittest.TestCase):
             started(lambda: (swap(1), time.sleep(0.5))).join()
             late.join()
 
-        ways = [by_event, by_queue, by_executor, by_lock, by_future]
+        ways = [by_event, by_queue, by_executor, by_lock, by_library, by_future]
         expected = dict.fromkeys([*ways, by_polling, by_polling_a_future, by_polling_in_the_thread], MESSAGE)
         expected.update({overlapping: STEP, timing_out: MESSAGE + 3, at_once: MESSAGE + 0.5})
 
@@ -294,7 +299,7 @@ class Threads(unittest.TestCase):
             "a group of its own": lambda rank: (started(dist.barrier), dist.barrier()),
             "as on a socket": on_a_socket,
             "busy loop": in_a_busy_loop,
-            "a library has started it": in_a_library,
+            "by a library's module": in_a_library,
             "wait for each other": for_each_other,
             "100 simulated hours in recv": in_vain,
             "hasn't communicated sleeps": asleep,

@@ -76,7 +76,9 @@ class Program:
             self._intercept()
             self._finish(self._run())
         except BaseException as error:
-            self._fail(error)
+            with contextlib.suppress(KeyboardInterrupt):  # the launch may be interrupted meanwhile
+                self._fail(error)
+            os._exit(130)
 
     def _prepare_process(self) -> None:
         self._machine = Machine(self._settings, self._gpu_of, self._clock, self._real_gpus, self._folder)

@@ -1,6 +1,7 @@
-"""Makes Python's threads, locks and queues take turns (turns.py), if the program or `torch.distributed` creates them.
+"""Makes Python's threads, locks and queues take turns (turns.py), if the code that creates them may communicate.
 
-Those of other libraries, such as data loaders, loggers and progress bars, stay as they are.
+That is the program, `torch.distributed`, and any module of a library that imports it. The threads of other modules,
+such as data loaders, loggers and progress bars, stay as they are.
 """
 
 from __future__ import annotations
@@ -16,6 +17,8 @@ import time
 from collections.abc import Callable
 from types import FrameType
 from typing import Any
+
+import torch.distributed
 
 from consim._torch import compat
 from consim.launcher._internals import dispatcher
@@ -35,9 +38,15 @@ def _creator() -> FrameType | None:
     while frame is not None:
         module = str(frame.f_globals.get("__name__"))
         if module not in _PASSED_OVER and not module.startswith("consim.launcher"):
-            return frame if is_own(frame) or module.startswith("torch.distributed.") else None
+            return frame if _may_communicate(frame, module) else None
         frame = frame.f_back
     return None
+
+
+def _may_communicate(frame: FrameType, module: str) -> bool:
+    if module.partition(".")[0] == "torch":
+        return module.startswith("torch.distributed.")
+    return is_own(frame) or id(torch.distributed) in map(id, list(frame.f_globals.values()))
 
 
 class Lock:
@@ -134,7 +143,8 @@ class Threads:
         thread, creator = None, _creator()
         if creator and real.ident is None:
             code = getattr(getattr(real, "_target", None) or real.run, "__code__", None)
-            thread = self._turns.add((creator.f_code, creator.f_lineno, code), not is_own(creator))
+            is_pytorchs = str(creator.f_globals.get("__name__")).startswith("torch.")
+            thread = self._turns.add((creator.f_code, creator.f_lineno, code), is_pytorchs)
         if real.ident is None and (thread or self._modes):
             where = place()
             wrap(real, "run", lambda run: self._run(run, real, thread, where))

@@ -32,7 +32,10 @@ if TYPE_CHECKING:
 LOOK, MAX_BUSY, MAX_STUCK = 1.0, 10.0, 60.0
 
 _monotonic, _RLock, _wait = time.monotonic, threading.RLock, threading.Condition.wait  # before they are replaced
-_NOT_STARTED = "a library has started it, or it was started before init_process_group"
+_NOT_STARTED = (
+    "it was started before init_process_group, or by a library's module that doesn't import torch.distributed; start "
+    "it in your own code"
+)
 _UNSEEN = "it, or a thread that it waited for, has blocked outside Python's locks and queues, as on a socket"
 _FROM_OUTSIDE = "it has waited for a thread that runs on its own, such as a library's"
 
@@ -230,6 +233,8 @@ class Turns:
                         self._changed.notify_all()
 
     def _block(self, wait: Wait, seconds: float | None = None) -> bool:
+        if self.sharing() is None:  # a free thread must not wait for the mutex
+            return False
         with self._changed:
             if (thread := self.sharing()) is None:
                 return False
