@@ -36,6 +36,9 @@ class StandInGpu(unittest.TestCase):
             "launch_after_is_available",
         )
 
+    def test_pytorch_finds_the_same_machine_and_tensors_as_without_a_gpu(self):
+        self.check("tensors_are_where_they_are_without_the_gpu", "hybrid_shard_spans_the_simulated_server")
+
     def test_a_function_may_bring_and_return_cuda_tensors(self):
         self.check("launch_after_cuda_was_used")
 

@@ -11,6 +11,7 @@ import warnings
 from concurrent.futures import ProcessPoolExecutor
 
 import sitecustomize as stand_in
+import placements
 import torch
 import torch.distributed as dist
 from torch import nn
@@ -89,6 +90,23 @@ def ranks_share_the_gpu_and_events_are_simulated():
         return round(before.elapsed_time(after) / 1000)
 
     assert returned(main, set={"cluster.network.latency": "100 s"}) == [200, 200]
+
+
+def tensors_are_where_they_are_without_the_gpu():
+    assert (wrong := returned(placements.misplaced, {"topology": {"nodes": 1}}, args=[placements.ON_GPU])) == [[]], wrong
+
+
+def hybrid_shard_spans_the_simulated_server():
+    def main():
+        dist.init_process_group("nccl")
+        torch.cuda.set_device(rank := dist.get_rank())
+        policy, strategy = dist.fsdp.wrap.ModuleWrapPolicy([nn.Bilinear]), dist.fsdp.ShardingStrategy.HYBRID_SHARD
+        options = dict(auto_wrap_policy=policy, sharding_strategy=strategy, device_id=rank, use_orig_params=True)
+        model = dist.fsdp.FullyShardedDataParallel(nn.Linear(2, 2, bias=False), **options)
+        model(torch.full([2], 2.0 * rank)).sum().backward()
+        return model.module.weight.grad.tolist()
+
+    assert returned(main) == [[1, 1], [1, 1]]  # each holds a row of the mean gradient
 
 
 def under_autocast():

@@ -15,7 +15,7 @@ from consim.launcher._hardware import placement
 from consim.launcher._hardware.placement import HOST
 from consim.launcher._internals import dispatcher, gpu
 from consim.launcher._internals.dispatcher import without_function_modes
-from consim.launcher._internals.patching import wrap_everywhere
+from consim.launcher._internals.patching import wrap, wrap_everywhere
 from consim.launcher._rank.clock import Clock
 from consim.launcher._rank.memory import is_on_host, put_on_host, release
 
@@ -99,7 +99,7 @@ class Devices(torch.overrides.TorchFunctionMode):
 
     def install(self) -> None:
         wrap_everywhere(torch, "load", self._load)
-        gpu.create_on_default_device(self._create)
+        gpu.show_default_device(self)
         dispatcher.enter_everywhere(self)
 
     def _create(self, function: Any, args: Any, kwargs: Any) -> Any:
@@ -260,6 +260,8 @@ class OnCpu(Devices):
         gpu.surround_backward(self._unseen_like)
         gpu.surround_callbacks(self._callback)
         gpu.place_outside_of_modes(self._in_place)
+        for compiled in (torch.ScriptFunction, torch.ScriptMethod):
+            wrap(compiled, "__call__", lambda call, *a, **k: self._run(call, a, k) if self.uses_cuda else call(*a, **k))
 
     def _stand_in(self) -> torch.device:
         self._notes[_ON_CPU] = None
@@ -278,11 +280,10 @@ class OnCpu(Devices):
             result = function(*args, **kwargs)
         finally:
             _running.args = outer
-        # The new tensors of an operator without tensor arguments may be gradients.
-        # A dispatch mode also shows the views that C++ takes of memory without a place yet, such as DDP's buckets.
-        if isinstance(result, (Tensor, list, tuple)) and kwargs.get("device") is None and not gpu.aliases(function):
+        if isinstance(result, (Tensor, list, tuple)):
             with without_function_modes():
-                placement.inherit(result, (*args, *kwargs.values()) if kwargs else args)
+                # A dispatch mode also passes on the operators of C++ code, such as those that make DDP's buckets.
+                placement.inherit(result, (*args, *kwargs.values()), settles=not gpu.is_operator(function))
         return result
 
     def _create(self, function: Any, args: Any, kwargs: Any) -> Any:
@@ -313,11 +314,9 @@ class OnCpu(Devices):
     def _in_place(self, make: Callable[[Any], Any], device: Any) -> Any:
         """Makes a tensor or a storage with a constructor that function modes don't see."""
         made, place = make(self.actual(device)), self.place_of(device)
-        if place is not None and isinstance(made, Tensor):
+        if place is not None and place != HOST:  # within a call, the CPU may stand for either
             with without_function_modes():
-                placement.put_storage(gpu.own_memory(made), place)
-        elif place is not None:
-            placement.put_storage(made, place)
+                placement.put_storage(gpu.own_memory(made) if isinstance(made, Tensor) else made, place)
         return made
 
     def _unseen_like(self, tensors: Any) -> contextlib.AbstractContextManager[Any]:
@@ -333,8 +332,9 @@ class OnCpu(Devices):
 
     def _answering(self, on_gpu: Callable[[int], Any]) -> Callable[..., Any]:
         def answer(question: Any, tensor: Tensor) -> Any:
-            place = self._place_of_tensor(tensor) if self.uses_cuda else None
-            return question(tensor) if place is None or place == HOST else on_gpu(place)
+            with without_function_modes():
+                place = placement.of(tensor, settles=False) if self.uses_cuda and not tensor.is_meta else HOST
+            return question(tensor) if place == HOST else on_gpu(place)
 
         return answer
 

@@ -39,19 +39,23 @@ def unseen_on(place: int) -> Iterator[None]:
         _unseen.place = before
 
 
-def of(tensor: Tensor) -> int:
-    """Returns a tensor's place, which is fixed from then on."""
-    place: int = vars(gpu.memory_of(tensor)[0]).setdefault(_PLACE, _unseen.place)
+def of(tensor: Tensor, settles: bool = True) -> int:
+    """Returns a tensor's place. Unless it `settles` there, an unseen tensor may still turn out to be on a GPU."""
+    attributes = vars(gpu.memory_of(tensor)[0])
+    place: int = attributes.get(_PLACE, _unseen.place)
+    if settles or place != HOST:
+        attributes[_PLACE] = place
     return place
 
 
-def of_all(values: Iterable[Any]) -> int:
+def of_all(values: Iterable[Any], settles: bool = True) -> int:
     """Returns the place of the first tensor that is on a GPU, or `HOST`."""
     for value in values:
         if isinstance(value, Tensor):
-            if (place := of(value)) != HOST:
-                return place
-        elif isinstance(value, (list, tuple)) and (place := of_all(value)) != HOST:
+            place = of(value, settles)
+        else:
+            place = of_all(value, settles) if isinstance(value, (list, tuple)) else HOST
+        if place != HOST:
             return place
     return HOST
 
@@ -65,11 +69,11 @@ def put_storage(storage: Any, place: int) -> None:
     setattr(storage, _PLACE, place)
 
 
-def inherit(result: Any, arguments: Iterable[Any]) -> None:
+def inherit(result: Any, arguments: Iterable[Any], settles: bool) -> None:
     """Puts the new tensors in the result of a call where its arguments are."""
     if new := _new_memory([result]):
-        place = of_all(arguments)  # first, since the result may be a view of an argument
-        for one in new:
+        place = of_all(arguments, settles)  # first, since the result may be a view of an argument
+        for one in new if settles or place != HOST else ():
             vars(one).setdefault(_PLACE, place)
 
 

@@ -45,6 +45,7 @@ _ALLOCATOR = "CUDA's allocator", "create tensors as usual"
 _HISTORY = "the history of allocations", "use torch.cuda.max_memory_allocated"
 _KERNELS = "custom CUDA kernels", "use PyTorch's operators"
 _DIRECT = "copies between the GPUs of one process", "use torch.distributed"
+_HANDLES = "handles of CUDA's libraries", "use PyTorch's operators and streams"
 _NVML = "NVML", "use torch.cuda.get_device_properties or torch.cuda.mem_get_info"
 _TRITON = "Triton kernels", "use PyTorch's operators, or set TRITON_INTERPRET=1"
 # What an entry point belongs to and what to do instead, by a part of its name.
@@ -53,16 +54,24 @@ _FEATURES = {
     **dict.fromkeys(["history", "snapshot", "metadata"], _HISTORY),
     **dict.fromkeys(["alloc", "pool", "memorystats"], _ALLOCATOR),
     "jiterator": _KERNELS,
+    "capability": ("the data types that a GPU supports", "use torch.cuda.get_device_capability"),
     "tun": ("TunableOp", _REMOVE),
     "gds": ("GPUDirect Storage", "use torch.save and torch.load"),
+    **dict.fromkeys(["handle", "external", "rawstream"], _HANDLES),
     **dict.fromkeys(["nccl", "broadcast", "gather", "scatter"], _DIRECT),
 }
 _CLASSES = {
     **dict.fromkeys(["cuda.CUDAGraph", "cuda.graph", "accelerator.Graph"], _GRAPHS),
     **dict.fromkeys(["cuda.MemPool", "cuda.HostMemPool", "cuda.LocalizedAllocator"], _ALLOCATOR),
     "cuda.CUDAPluggableAllocator": _ALLOCATOR,
-    "cuda.ExternalStream": ("streams of other libraries", "use torch.cuda.Stream"),
+    "cuda.ExternalStream": _HANDLES,
     "cuda.GreenContext": ("green contexts", "use torch.cuda.Stream"),
+}
+_FUNCTIONS = {  # of torch.cuda
+    **dict.fromkeys(["_get_pynvml_handler", "list_gpu_processes"], _NVML),
+    "_compile_kernel": _KERNELS,
+    "make_graphed_callables": _GRAPHS,
+    "use_mem_pool": _ALLOCATOR,
 }
 _LIBRARIES = {"libnvidia-ml": _NVML, "libcuda": ("direct calls of the CUDA driver", "use torch.cuda")}
 
@@ -185,13 +194,8 @@ def _replace_runtime() -> None:
     # A deferred seed would restart the CPU's generator later. So callbacks run at once, and the launcher's never.
     substitute_everywhere(_cuda, "_lazy_call", lambda callable, **kwargs: callable())
     vars(_cuda).update(_queued_calls=[], _lazy_seed_tracker=type(_cuda._lazy_seed_tracker)())
-    for name, feature in {
-        "_get_pynvml_handler": _NVML,
-        "list_gpu_processes": _NVML,
-        "_compile_kernel": _KERNELS,
-    }.items():
+    for name, feature in _FUNCTIONS.items():
         substitute_everywhere(_cuda, name, rejection(*feature))
-    substitute_everywhere(_cuda, "make_graphed_callables", rejection(*_GRAPHS))
 
 
 def _reject_other_libraries(notes: dict[str, None]) -> None:

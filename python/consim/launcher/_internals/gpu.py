@@ -10,6 +10,7 @@ from typing import Any
 
 import torch
 from torch import Tensor
+from torch.distributed._shard.sharded_tensor import ShardedTensorBase
 from torch.distributed.tensor import _op_schema
 from torch.distributed.tensor import _random as tensor_random
 from torch.distributed.tensor._dispatch import OpDispatcher
@@ -41,16 +42,6 @@ def is_operator(function: Any) -> bool:
     return isinstance(function, torch._ops.OpOverload)
 
 
-def aliases(function: Any) -> bool:
-    """Whether this is an operator that returns only its arguments, or views of them."""
-    return is_operator(function) and _aliases(function)
-
-
-@functools.cache
-def _aliases(operator: Any) -> bool:
-    return all(one.alias_info for one in operator._schema.returns)
-
-
 def is_torchscript(file: Any) -> bool:
     """Whether `torch.load` would pass this file on to `torch.jit.load`."""
     serialization: Any = torch.serialization
@@ -78,6 +69,8 @@ def parts_of(tensor: Any) -> list[Tensor]:
     """Returns the tensors inside a wrapper, such as the shard of a DTensor, or else the tensor itself."""
     if _is_transformed(tensor):
         return parts_of(torch._C._functorch.get_unwrapped(tensor))  # type: ignore[attr-defined]
+    if isinstance(tensor, ShardedTensorBase):
+        return [shard.tensor for shard in getattr(tensor, "_local_shards", ())] or [tensor]
     if type(tensor) is Tensor or not hasattr(tensor, "__tensor_flatten__"):
         return [tensor]
     inner = (getattr(tensor, name) for name in tensor.__tensor_flatten__()[0])
@@ -96,15 +89,14 @@ def memory_of(tensor: Tensor) -> list[Any]:
     return list(map(own_memory, parts_of(tensor)))
 
 
-def create_on_default_device(create: Callable[[Any, Any, Any], Any]) -> None:
-    """Passes factory calls to `create(function, args, kwargs)` if they get a GPU as their default device.
-
-    The mode that adds this device always comes last, so no other mode sees it."""
+def show_default_device(observer: Any) -> None:
+    """Shows a function mode the default device of factory calls, even if the mode that adds it comes later."""
 
     def add_device(original: Any, mode: Any, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         kwargs = kwargs or {}
-        if mode.device.type == "cuda" and kwargs.get("device") is None and function in _device._device_constructors():
-            return create(function, args, {**kwargs, "device": mode.device})
+        is_factory = kwargs.get("device") is None and function in _device._device_constructors()
+        if is_factory and mode.device.type == "cuda" and not is_entered(observer):
+            return observer.__torch_function__(function, types, args, {**kwargs, "device": mode.device})
         return original(mode, function, types, args, kwargs)
 
     wrap(_device.DeviceContext, "__torch_function__", add_device)

@@ -1,0 +1,213 @@
+"""What a launched program and PyTorch's own code find in `torch.cuda`, on a host without a GPU."""
+
+import contextlib
+import ctypes
+import functools
+import importlib.util
+import inspect
+import io
+import subprocess
+import unittest
+import warnings
+
+import placements
+import torch
+import torch.distributed as dist
+from environment import launches
+from launching import launch, returned
+from torch import nn
+
+import consim
+
+# The public names that can't work without a GPU, by what their error names, which is the reason.
+REJECTED = {
+    "CUDA graphs": "CUDAGraph graph graph_pool_handle make_graphed_callables Graph",
+    "CUDA's allocator": "CUDAPluggableAllocator HostMemPool LocalizedAllocator MemPool caching_allocator_alloc "
+    "caching_allocator_delete change_current_allocator use_mem_pool host_memory_stats host_memory_stats_as_nested_dict",
+    "the history of allocations": "memory_snapshot",
+    "NVML": "clock_rate list_gpu_processes memory_usage power_draw temperature utilization",
+    "handles of CUDA's libraries": "ExternalStream get_stream_from_external current_blas_handle current_solver_handle",
+    "green contexts": "GreenContext",
+    "the data types that a GPU supports": "accelerator.get_device_capability",
+}
+
+
+def arguments():
+    """Returns valid arguments for the functions that need some."""
+    cuda, stream, state = torch.cuda, torch.cuda.Stream(), torch.get_rng_state()
+    return {
+        **dict.fromkeys(["device", "set_device", "device_index", "set_device_index", "set_device_idx"], [1]),
+        **dict.fromkeys(["stream", "set_stream", "StreamContext"], [stream]),
+        **dict.fromkeys(["manual_seed", "manual_seed_all", "check_error", "CudaError", "set_sync_debug_mode"], [0]),
+        **dict.fromkeys(["caching_allocator_alloc", "caching_allocator_delete", "get_stream_from_external"], [8]),
+        **dict.fromkeys(["export_dot", "export_graph_data"], ["file"]),
+        "can_device_access_peer": [0, 1],
+        "change_current_allocator": [cuda.memory._CUDAAllocator(None)],
+        "device_of": [torch.ones(1).cuda()],
+        "execute_on_streams": [[stream], abs, [1]],
+        "set_per_process_memory_fraction": [0.5],
+        "set_rng_state": [state],
+        "set_rng_state_all": [[state] * 2],
+    }
+
+
+def outcome(call):
+    """Returns what consim doesn't simulate according to the call's error, or None if it works."""
+    try:
+        if isinstance(result := call(), contextlib.AbstractContextManager):
+            with result:
+                pass
+    except Exception as error:
+        what, _, remedy = str(error).partition("; ")
+        return what.removeprefix("consim doesn't simulate ") if remedy else repr(error)
+
+
+def public_names():
+    found, given = {}, arguments()
+    for module in (torch.cuda, torch.cuda.memory, torch.cuda.random, torch.accelerator):
+        for name in module.__all__:
+            if callable(value := getattr(module, name)):
+                key = f"accelerator.{name}" if module is torch.accelerator and hasattr(torch.cuda, name) else name
+                found[key] = found.get(key) or outcome(functools.partial(value, *given.get(name, [])))
+    return found
+
+
+def private_entry_points():
+    """Returns those that are still PyTorch's own, and fail without arguments for lack of a driver."""
+    names = [name for name in vars(torch._C) if name.startswith(("_cuda_", "_accelerator_"))]
+    return [one for one in names if inspect.isbuiltin(f := getattr(torch._C, one)) and "driver" in str(outcome(f))]
+
+
+def other_calls():
+    calls = [
+        "torch.cuda.set_device(torch.cuda.device(0))",
+        "torch.cuda.Stream.priority_range(), torch.cuda.current_stream().device_index, torch.Stream().query()",
+        "torch.cuda.profiler.profile()",
+        "torch.cuda.nvtx.range('name')",
+        "torch.backends.cudnn.version()",
+        "torch.random.fork_rng()",
+        "nn.DataParallel(nn.Linear(2, 2).cuda())(torch.ones(2, 2).cuda()).sum().backward()",
+        "torch.rand(1, device='cuda', generator=torch.Generator('cuda'))",
+        "torch.cuda.memory._record_memory_history()",
+        "nn.parallel.comm.broadcast(torch.ones(1).cuda(), [0, 1])",
+        "torch.cuda.cudart().cudaStreamCreate(0)",
+        "ctypes.CDLL('libnvidia-ml.so.1')",
+    ]
+    return [outcome(functools.partial(eval, one, {"torch": torch, "nn": nn, "ctypes": ctypes})) for one in calls]
+
+
+def repeated_draws():
+    draw, generators = functools.partial(torch.rand, 4, device="cuda"), torch.cuda.default_generators
+    ways = torch.cuda.random.set_rng_state, lambda state: torch.cuda._lazy_call(lambda: generators[1].set_state(state))
+    found = []
+    for restore in ways:
+        state, first = torch.cuda.random.get_rng_state(), draw()
+        restore(state)
+        found.append(torch.equal(first, draw()))
+    return found
+
+
+def seeded_draws():
+    """A seed that waited for CUDA's initialization would make the second draw repeat the first."""
+    torch.manual_seed(1)
+    first, was_initialized = torch.rand(2), torch.cuda.is_initialized()
+    torch.cuda.init()
+    return torch.cat([first, torch.rand(2)]), was_initialized
+
+
+def triton_kernel():
+    import triton
+
+    @triton.jit
+    def kernel(pointer):
+        pass
+
+    kernel[(1,)](torch.ones(1, device="cuda"))
+
+
+def nvidia_smi():
+    lines = "", "-L", "--query-gpu=index,memory.total --format=csv,nounits -i 1", "--query-gpu=power.draw", "topo -m"
+    runs = (subprocess.run(["nvidia-smi", *one.split()], capture_output=True, text=True) for one in lines)
+    return [one.stderr.partition(";")[0] if one.returncode else one.stdout for one in runs]
+
+
+@functools.cache
+def answers():
+    def body(rank):
+        warnings.simplefilter("ignore")
+        asked = seeded_draws, repeated_draws, other_calls, private_entry_points, public_names, nvidia_smi
+        return rank or {"triton": outcome(triton_kernel), **{one.__name__: one() for one in asked}}
+
+    result = launch(body, 2, {"device": "h100-sxm5-80gb", "step_time": "1 ms"})
+    return {**result.summary["return_values"][0], "notes": "\n".join(result.notes)}
+
+
+@launches
+class Driver(unittest.TestCase):
+    maxDiff = None
+
+    def test_every_public_name_works_or_is_rejected_with_its_reason(self):
+        reasons = {name: reason for reason, names in REJECTED.items() for name in names.split()}
+        found = answers()["public_names"]
+        self.assertGreater(len(found), 100)
+        self.assertEqual({name: one for name, one in found.items() if one != reasons.get(name)}, {})
+        self.assertEqual(answers()["private_entry_points"], [])
+        self.assertIn("set_per_process_memory_fraction has no effect", answers()["notes"])
+
+    def test_submodules_and_other_libraries_work_or_are_rejected(self):
+        rejected = ["the history of allocations", "copies between the GPUs of one process", "cudaStreamCreate", "NVML"]
+        self.assertEqual(answers()["other_calls"], [None] * 8 + rejected)
+        if importlib.util.find_spec("triton"):
+            self.assertEqual(answers()["triton"], "Triton kernels")
+
+    def test_random_states_are_restored_and_seeds_take_effect_once(self):
+        self.assertEqual(answers()["repeated_draws"], [True, True])
+        draws, was_initialized = answers()["seeded_draws"]
+        self.assertTrue(torch.equal(draws, torch.rand(4, generator=torch.Generator().manual_seed(1))))
+        self.assertFalse(was_initialized)
+
+    def test_nvidia_smi_lists_the_simulated_gpus(self):
+        table, listed, queried, *rejected = answers()["nvidia_smi"]
+        self.assertEqual((table.count("H100"), listed.count("H100"), len(listed.splitlines())), (2, 2, 2))
+        self.assertEqual(queried, "index, memory.total [MiB]\n1, 81079\n")
+        self.assertEqual(
+            rejected, [f"consim doesn't simulate nvidia-smi {one}" for one in ("--query-gpu=power.draw", "topo -m")]
+        )
+
+
+@launches
+class Tensors(unittest.TestCase):
+    def test_they_report_where_cuda_would_have_put_them(self):
+        for cluster in ({}, {"step_time": "1 ms"}):
+            with self.subTest(cluster), warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                result = consim.launch(placements.misplaced, {"topology": {"nodes": 1}, "cluster": cluster})
+                self.assertEqual(result.summary["return_values"], [[]])
+
+    def test_they_have_the_index_of_their_gpu_and_a_move_copies_them(self):
+        def body(rank):
+            mesh = dist.init_device_mesh("cuda", [2])  # which selects the rank's GPU
+            host, array = torch.zeros(2), torch.zeros(2).numpy()
+            for moved in (host.cuda(), torch.as_tensor(host, device="cuda"), torch.as_tensor(array, device="cuda")):
+                moved += 1
+            assert moved.cuda() is moved and host.cpu() is host and not (host.any() or array.any())
+            ones = dist.tensor.ones(2, device_mesh=mesh, placements=[dist.tensor.Shard(0)])
+            assert ones.equal(ones) and host.pin_memory().is_pinned() and not host.is_pinned()
+            return [one.device.index for one in (moved, moved.to(1 - rank), moved, ones)]
+
+        self.assertEqual(returned(body, nodes=2), [[0, 1, 0, 0], [1, 0, 1, 1]])
+
+    def test_a_checkpoint_on_the_host_is_no_device_memory(self):
+        def body(rank):
+            stored, parameter = torch.load(io.BytesIO(file.getvalue()), "cpu"), torch.zeros(1024, device="cuda")
+            for tensor in stored:
+                parameter.copy_(tensor)
+                parameter += tensor.cuda()
+            return torch.cuda.max_memory_allocated()
+
+        torch.save([torch.ones(1024) for _ in range(8)], file := io.BytesIO())
+        self.assertEqual(returned(body, nodes=1, cluster={}), [2 * 4096])
+
+
+if __name__ == "__main__":
+    unittest.main()
