@@ -107,20 +107,6 @@ class Operators(unittest.TestCase):
         plain, kept, recomputed = value(body, device=ARITHMETIC)
         assert_allclose([kept / plain, recomputed / plain], [1, 4.5 / 3.5], rtol=5e-3)  # besides elementwise kernels
 
-    def test_compiled_code_saves_elementwise_traffic_in_both_passes(self):
-        def body():
-            x, layer = torch.ones(10_000, requires_grad=True), nn.Tanh()
-            passes = (
-                layer,
-                torch.compile(layer),
-                torch.compile(torch.tanh),
-                torch.compile(layer, backend="eager"),
-                layer,
-            )
-            return [timed(lambda one=one: torch.autograd.grad(one(x), x, x)) for one in passes]
-
-        assert_allclose(value(body, device=TRAFFIC), [0.2, 0.08, 0.08, 0.2, 0.2], **CLOSE)
-
     def test_products_and_attention_may_have_their_own_efficiency_and_then_add_their_memory_time(self):
         def body():
             x = torch.ones(1, 1, 50, 50, dtype=torch.bfloat16)

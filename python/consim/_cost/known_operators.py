@@ -42,6 +42,25 @@ _MOVEMENTS = """
 _OF_OPTIMIZERS = ("_foreach_", "_fused_ada", "_fused_sgd", "_amp_")
 _KNOWN = frozenset(f"{_POINTWISE} {_REDUCTIONS} {_LOSSES} {_FILLS} {_MOVEMENTS}".split())
 
+# Inductor also generates the loops of these. It calls a library for sorting, scans and scatters, or splits its kernel.
+_IN_LOOPS = """
+    adaptive_avg_pool add all amax amin any argmax argmin avg_pool cat clone constant_pad_nd copy div embedding empty
+    empty_like empty_strided flip gather index index_select linalg_vector_norm log_softmax log_softmax_backward_data
+    logsumexp max max_pool_with_indices mean min mul native_batch_norm native_batch_norm_legit
+    native_batch_norm_legit_no_training native_dropout native_group_norm native_layer_norm new_empty new_empty_strided
+    norm prod relu repeat roll safe_softmax select slice softmax softmax_backward_data stack std std_mean sub sum to
+    tril triu unsafe_index upsample_bilinear upsample_nearest var var_mean zero zeros_like ones_like
+"""
+_FUSIBLE = frozenset(f"{_POINTWISE} {_LOSSES} {_FILLS} {_IN_LOOPS}".split()) - {"isin", "multinomial", "randperm"}
+
+
+def is_fusible(operator: Any) -> bool:
+    """Whether `torch.compile` can fuse the operator with its neighbors."""
+    namespace, _, name = operator._schema.name.partition("::")
+    tags = {tag.name for tag in operator.tags}
+    is_listed = name.startswith("_foreach_") or _stem(name) in _FUSIBLE
+    return namespace == "aten" and "data_dependent_output" not in tags and (is_listed or "pointwise" in tags)
+
 
 def is_limited_by_memory(operator: Any) -> bool:
     """Whether the operator is known to do a few floating-point operations for each element, at most."""

@@ -114,7 +114,7 @@ class Counter(compat.DispatchMode):
 
     def _count(self, function: Any, args: Any, kwargs: Any, result: Any) -> None:
         with self._pause():
-            self._record(function, args, kwargs, list(_tensors((result,))))
+            self._record(function, args, kwargs, list(tensors_in((result,))))
 
     @contextlib.contextmanager
     def _pause(self) -> Iterator[None]:
@@ -125,7 +125,7 @@ class Counter(compat.DispatchMode):
             self._paused = before
 
     def _record(self, function: Any, args: Any, kwargs: Any, outputs: list[Tensor]) -> None:
-        inputs = list(_tensors(args))
+        inputs = list(tensors_in(args))
         if not isinstance(function, compat.Operator):  # such as torch.cond and flex_attention
             self._note(function.name())
             if outputs:
@@ -178,6 +178,10 @@ class Counter(compat.DispatchMode):
     def _stands_for(self, copy: Tensor, output: Tensor) -> None:
         """Reports that a GPU would have only one of these two tensors."""
 
+    def _on_error(self, name: str, error: Exception) -> None:
+        """Handles an error in describing a fused operator."""
+        raise error
+
     def _note(self, name: str) -> None:
         note = (
             f"the work of the operator {name} is unknown and is counted as one elementwise kernel, so the simulated "
@@ -203,13 +207,12 @@ class Counter(compat.DispatchMode):
         if self._paused or self not in compat.dispatch_modes():  # another thread's call
             return compat.decompose(operator, *args, **kwargs)
         with self._pause():
-            signature, inputs = fused_operators.signature(operator, args, kwargs), list(_tensors(args))
-            call = self._call(operator._schema.name, inputs, [])
-            elements = math.prod(signature.output_sizes)
-            call.outputs = [(signature.output_sizes, elements, elements * args[0].element_size())]
-            call.causal = signature.causal
-            backward = dataclasses.replace(call, name=f"{call.name}_backward", output_mask=signature.gradients)
-            begin = functools.partial(self._begin_backward, backward, self._saved(inputs))
+            try:
+                signature, call, begin = self._describe_fused(operator, args, kwargs)
+            except Exception as error:
+                result = compat.decompose(operator, *args, **kwargs)  # which rejects invalid arguments in its own words
+                self._on_error(operator._schema.name, error)
+                return result
             operands = 3 if call.name == fused_operators.ATTENTION else 1
             aliases = [self._alias(one, signature.swapped if i < operands else None) for i, one in enumerate(args)]
             self._has_run_kernel = False
@@ -220,6 +223,16 @@ class Counter(compat.DispatchMode):
             if isinstance(result, Tensor):
                 return self._copy(result, signature.swapped, begin)
             return tuple(self._copy(one, None if i else signature.swapped, begin) for i, one in enumerate(result))
+
+    def _describe_fused(self, operator: Any, args: Any, kwargs: Any) -> tuple[fused_operators.Signature, Call, Any]:
+        """Returns the signature, the forward call, and the hook that records the backward call."""
+        signature, inputs = fused_operators.signature(operator, args, kwargs), list(tensors_in(args))
+        call = self._call(operator._schema.name, inputs, [])
+        elements = math.prod(signature.output_sizes)
+        call.outputs = [(signature.output_sizes, elements, elements * args[0].element_size())]
+        call.causal = signature.causal
+        backward = dataclasses.replace(call, name=f"{call.name}_backward", output_mask=signature.gradients)
+        return signature, call, functools.partial(self._begin_backward, backward, self._saved(inputs))
 
     def _alias(self, value: Any, swapped: tuple[int, int] | None) -> Any:
         if isinstance(value, (tuple, list)):
@@ -334,9 +347,9 @@ def _shape(tensor: Tensor) -> Shape:
     return list(tensor.shape), elements, int(min(elements * element_size, _memory(tensor)[1]))
 
 
-def _tensors(values: Any) -> Iterator[Tensor]:
+def tensors_in(values: Any) -> Iterator[Tensor]:
     for value in values:
         if isinstance(value, Tensor):
             yield value
         elif isinstance(value, (tuple, list)):
-            yield from _tensors(value)
+            yield from tensors_in(value)

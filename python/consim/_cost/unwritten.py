@@ -48,22 +48,22 @@ def lacks_values(tensor: Tensor) -> bool:
     return tensor.is_meta or last_write(tensor) > 0
 
 
-def is_large(tensor: Tensor | _Form) -> bool:
+def is_large(tensor: Tensor | Form) -> bool:
     """Apart from masks and quantized values, integers are data or indices, and are computed at any size."""
     if tensor.dtype in (torch.bool, torch.int8):
         return tensor.shape.numel() > _LARGE_MASK
     return (tensor.dtype.is_floating_point or tensor.dtype.is_complex) and tensor.shape.numel() > LARGE
 
 
-class _Form(NamedTuple):
+class Form(NamedTuple):
     shape: torch.Size
     strides: tuple[int, ...]
     dtype: torch.dtype
     within: tuple[int, int] | None = None  # the input whose memory it shares without declaring it, and its offset
 
     @staticmethod
-    def of(tensor: Tensor) -> _Form:
-        return _Form(tensor.shape, tensor.stride(), tensor.dtype)
+    def of(tensor: Tensor) -> Form:
+        return Form(tensor.shape, tensor.stride(), tensor.dtype)
 
     def on(self, device: Any) -> Tensor:
         return torch.empty_strided(self.shape, self.strides, dtype=self.dtype, device=device)
@@ -82,7 +82,7 @@ class _Form(NamedTuple):
 
 def like(tensor: Tensor) -> Tensor:
     """Returns an unwritten tensor on the CPU with the shape and the type of this one."""
-    return _Form.of(tensor).unwritten("cpu")
+    return Form.of(tensor).unwritten("cpu")
 
 
 class Unwritten(compat.DispatchMode):
@@ -146,7 +146,7 @@ class Unwritten(compat.DispatchMode):
             if is_unknown and not isinstance(error, NotImplementedError):
                 raise
             return _run_anyway(function, args, kwargs, inputs) if is_unknown else function(*args, **kwargs)
-        if not (is_skipped or any(map(is_large, _flat([forms], _Form)))):
+        if not (is_skipped or any(map(is_large, _flat([forms], Form)))):
             return function(*args, **kwargs)
         for tensor in written:
             skip_write(tensor)
@@ -163,7 +163,7 @@ class Unwritten(compat.DispatchMode):
         return torch.zeros((), dtype=tensor.dtype, device="cpu").item()
 
     def _forms_of(self, function: Any, args: Any, kwargs: Any) -> Any:
-        """Returns the operator's result with a `_Form` instead of each tensor."""
+        """Returns the operator's result with a `Form` instead of each tensor."""
         has_any_factor = "pointwise" in _tags(function) or function._schema.name.startswith("aten::_foreach")
         key = function, torch.get_default_dtype(), _key((*args, *itertools.chain(*kwargs.items())), has_any_factor)
         if key not in self._forms:
@@ -191,9 +191,9 @@ def _run_on_meta(function: Any, args: Any, kwargs: Any) -> Any:
         named["device"] = torch.device("meta")
     inputs = [compat.storage_of(one) for one in _flat(given, Tensor)]
 
-    def form_of(output: Tensor) -> _Form:
+    def form_of(output: Tensor) -> Form:
         places = ((i, output.storage_offset()) for i, one in enumerate(inputs) if one is compat.storage_of(output))
-        return _Form.of(output)._replace(within=next(places, None))
+        return Form.of(output)._replace(within=next(places, None))
 
     return _mapped(function(*given, **named), Tensor, form_of)
 
@@ -237,7 +237,7 @@ def _run_anyway(function: Any, args: Any, kwargs: Any, inputs: list[Tensor]) -> 
 def _results(function: Any, args: Any, kwargs: Any, forms: Any, device: Any) -> Any:
     """Returns the arguments that an operator returns again, and an unwritten tensor for each other output."""
 
-    def output(form: _Form) -> Tensor:
+    def output(form: Form) -> Tensor:
         if form.within is None:
             return form.unwritten(device)
         skip_write(base := _flat(args, Tensor)[form.within[0]])
@@ -247,15 +247,15 @@ def _results(function: Any, args: Any, kwargs: Any, forms: Any, device: Any) -> 
     for i, declared in enumerate(schema.returns):
         form = forms if forms is None or len(schema.returns) == 1 else forms[i]
         if declared.alias_info is None:
-            results.append(_mapped(form, _Form, output))
+            results.append(_mapped(form, Form, output))
             continue
         given = compat.aliased_argument(function, declared, args, kwargs)
-        results.append(given.resize_(form.shape) if isinstance(form, _Form) and form.shape != given.shape else given)
+        results.append(given.resize_(form.shape) if isinstance(form, Form) and form.shape != given.shape else given)
     return None if not results else results[0] if len(results) == 1 else tuple(results)
 
 
 def _on_meta(tensor: Tensor) -> Tensor:
-    return _Form.of(tensor).on("meta")
+    return Form.of(tensor).on("meta")
 
 
 def _mapped(value: Any, kind: type, change: Callable[[Any], Any]) -> Any:

@@ -11,7 +11,7 @@ from torch import Tensor
 
 from consim._cost import unwritten
 from consim._cost.fused_operators import ATTENTION
-from consim._cost.operators import Call, Counter, _shape, _tensors
+from consim._cost.operators import Call, Counter, _shape, tensors_in
 from consim.launcher._internals import dispatcher
 from consim.launcher._operators import sequences
 
@@ -45,7 +45,7 @@ def is_described(operator: Any) -> bool:
 
 def described(operator: Any, args: Any, kwargs: Any, result: Any, counter: Counter) -> list[Call]:
     """Returns what a call costs. That may depend on its integers and on values, so it can't be cached by shapes."""
-    call = counter._call(operator.name().partition(".")[0], list(_tensors(args)), list(_tensors([result])))
+    call = counter._call(operator.name().partition(".")[0], list(tensors_in(args)), list(tensors_in([result])))
     if call.name in _ATTENTION:
         return [_attention(call, dispatcher.named_arguments(operator, args, kwargs), counter.notes)]
     if call.name in _LIKE:

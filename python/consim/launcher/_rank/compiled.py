@@ -9,13 +9,18 @@ from typing import Any
 import torch
 
 from consim.launcher._internals.patching import wrap, wrapped
+from consim.launcher._rank import flex_attention
 from consim.launcher._rank.compute import Meter
+from consim.launcher._rank.regions import COMPILED
 
 
 def install(meter: Callable[[], Meter]) -> None:
     def run(original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-        with meter().compiled():
-            return original(*args, **kwargs)
+        with COMPILED.enter() as is_outermost:
+            result = original(*args, **kwargs)
+        if is_outermost:
+            meter().end_compiled(result)
+        return result
 
     def compile_(original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
         warnings.filterwarnings("ignore", ".*when there are global hooks on modules")  # see Steps
@@ -28,4 +33,5 @@ def install(meter: Callable[[], Meter]) -> None:
         return compiled if isinstance(compiled, type) else wrapped(compiled, run)
 
     wrap(torch, "compile", compile_)
+    flex_attention.install(meter)
     torch.compiler.set_stance("force_eager")  # type: ignore[attr-defined]

@@ -2,28 +2,23 @@
 
 from __future__ import annotations
 
-import bisect
 import contextlib
 import functools
 import math
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-import torch
 from torch import Tensor
 
-from consim import _engine
-from consim._cost import operators
+from consim._cost.operators import Call
 from consim._cost.unwritten import Unwritten
 from consim._torch import compat
 from consim.launcher._hardware.streams import Streams
-from consim.launcher._internals import dispatcher, gpu, training
-from consim.launcher._operators import costs
-from consim.launcher._rank.memory import Memory, is_on_host
+from consim.launcher._internals import dispatcher, gpu
+from consim.launcher._rank.counter import Counter, TimeOf
+from consim.launcher._rank.memory import Memory
 
-CACHED_CALLS = 1 << 16
-
-TimeOf = Callable[[list[operators.Call]], tuple[float, float]]  # the seconds of the host and of the device
+Adjust = Callable[[Call], None]
 
 
 class Meter:
@@ -57,15 +52,21 @@ class Meter:
         """Surrounds a backward pass."""
         return contextlib.nullcontext()
 
-    def compiled(self) -> contextlib.AbstractContextManager[Any]:
-        """Surrounds code that `torch.compile` would have compiled."""
+    def hidden(self) -> contextlib.AbstractContextManager[Any]:
+        """Like `paused`, and also hides the backward pass of these operators."""
         return contextlib.nullcontext()
+
+    def end_compiled(self, result: Any) -> None:
+        """Reports that code that `torch.compile` would have compiled has returned this result."""
 
     def use_autocast(self) -> None:
         """Reports that the program chooses the precision of its operators."""
 
-    def count(self, name: str, inputs: list[Tensor], outputs: list[Tensor]) -> None:
-        """Reports an operator that a GPU would run instead of the paused ones."""
+    def count(self, name: str, inputs: list[Tensor], outputs: list[Tensor], adjust: Adjust | None = None) -> None:
+        """Reports an operator that a GPU would run instead of the paused ones. `adjust` may change its description."""
+
+    def note(self, text: str) -> None:
+        """Reports an assumption behind the counted time."""
 
     def transfer(self, size: int) -> None:
         """Reports a copy of so many bytes between the device and the host."""
@@ -143,7 +144,7 @@ class CountedTime(Meter):
         self._host = self._device = 0.0
         gpu.use_foreach_on_cpu()
         memory.install()
-        self._counter = _Counter(self, time_of, memory)
+        self._counter = Counter(self, time_of, memory)
         self._counter.__enter__()  # until the process ends
 
     def add(self, host: float, device: float) -> None:
@@ -153,7 +154,7 @@ class CountedTime(Meter):
             self.streams.add_kernels(device)
 
     def total(self) -> float:
-        self._counter.flush()
+        self._counter.catch_up()
         return max(self._host, self._device)
 
     def synchronize(self, time: float = math.inf) -> None:
@@ -162,12 +163,16 @@ class CountedTime(Meter):
     def lead(self, time: float) -> float:
         return max(0.0, self.total() - max(time, self._host))
 
-    def count(self, name: str, inputs: list[Tensor], outputs: list[Tensor]) -> None:
-        self._counter.calls.append(self._counter._call(name, inputs, outputs))
+    def count(self, name: str, inputs: list[Tensor], outputs: list[Tensor], adjust: Adjust | None = None) -> None:
+        if self._counter in compat.dispatch_modes():
+            self._counter.count(name, inputs, outputs, adjust)
+
+    def note(self, text: str) -> None:
+        self._counter.note(text)
 
     def transfer(self, size: int) -> None:
         if self._counter in compat.dispatch_modes():
-            self._counter.calls.append(_transfer(size))
+            self._counter.transfer(size)
 
     def use_autocast(self) -> None:
         self._counter.has_autocast = True
@@ -177,146 +182,14 @@ class CountedTime(Meter):
         with dispatcher.without_dispatch_modes(), self._unwritten or contextlib.nullcontext():
             yield
 
-    def compiled(self) -> contextlib.AbstractContextManager[Any]:
-        return self._counter.compiled.region()
+    @contextlib.contextmanager
+    def hidden(self) -> Iterator[None]:
+        with self.paused(), self._counter.hidden.enter():
+            yield
 
-    def begin_step(self, passes: int) -> None:
-        self._counter.compiled.forget_earlier()
+    def end_compiled(self, result: Any) -> None:
+        if self._counter in compat.dispatch_modes():
+            self._counter.end_compiled(result)
 
     def notes(self) -> list[str]:
         return self._counter.notes
-
-
-class _Compiled:
-    """Tells which operators belong to compiled code. Those of a backward pass do if their forward operators did."""
-
-    def __init__(self) -> None:
-        self._depth = 0
-        self._bounds: list[int] = []  # the first autograd node of each region, and the one after its last
-
-    @contextlib.contextmanager
-    def region(self) -> Iterator[None]:
-        first, self._depth = training.next_node_number(), self._depth + 1
-        try:
-            yield
-        finally:
-            self._depth -= 1
-            last = training.next_node_number()
-            if self._depth == 0 and last > first and not training.is_in_backward():
-                self._bounds += first, last
-
-    def is_active(self) -> bool:
-        if self._depth or not self._bounds:
-            return self._depth > 0
-        return bisect.bisect(self._bounds, training.node_number()) % 2 == 1
-
-    def forget_earlier(self) -> None:
-        """Keeps enough for a forward pass that has preceded the end of a step."""
-        del self._bounds[:-CACHED_CALLS]
-
-
-_COPY = torch.ops.aten.copy_.default
-_BUCKET_COPIES = {torch.ops.aten.mul.out, torch.ops.aten.div.out, _COPY}
-
-
-class _Counter(operators.Counter):
-    """Adds up the times of operators, which it caches by their shapes, and tracks their tensors."""
-
-    def __init__(self, meter: CountedTime, time_of: TimeOf, memory: Memory) -> None:
-        super().__init__(torch.nn.Module())
-        self._meter, self._time_of, self._memory = meter, time_of, memory
-        self._times: dict[Hashable, tuple[float, float]] = {}
-        self.compiled = _Compiled()
-
-    def flush(self) -> None:
-        """Adds the fused operators and the transfers."""
-        calls, self.calls = self.calls, []
-        if calls:
-            self._meter.add(*self._time_of(calls))
-
-    def _mode(self, name: str, tensors: list[Tensor]) -> operators.Mode:
-        precision = max(super()._mode(name, tensors).precision, operators.TF32 * gpu.allows_tf32(name))
-        return operators.Mode(precision, self.has_autocast, self.compiled.is_active())
-
-    def _saved(self, tensors: list[Tensor]) -> list[Any]:
-        """A GPU's kernel saves its inputs, whereas the host's may save other tensors, which aren't tracked."""
-        for tensor in tensors:
-            self._memory.hold(tensor)
-        is_saved = torch.is_grad_enabled() and not compat.is_checkpointing()
-        return [compat.storage_of(one) for one in tensors if is_saved and compat.has_storage(one)]
-
-    def _stands_for(self, copy: Tensor, output: Tensor) -> None:
-        self._memory.hold_as_one(output, copy)
-
-    def __torch_dispatch__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        if compat.is_inferring_shapes():
-            return function(*args, **kwargs or {})
-        if compat.has_subclass(types):
-            return NotImplemented  # a DTensor, for example, calls operators on its local shard
-        return super().__torch_dispatch__(function, types, args, kwargs)
-
-    def _count(self, function: Any, args: Any, kwargs: Any, result: Any) -> None:
-        if _is_free(function) or (function in _BUCKET_COPIES and training.is_moving_gradients()):
-            return
-        self.flush()
-        with dispatcher.without_function_modes():
-            if function is _COPY and is_on_host(args[0]) != is_on_host(args[1]):
-                return self.calls.append(_transfer(args[0].nbytes))
-            is_squared, is_in_optimizer = len(args) > 1 and args[0] is args[1], self._meter.is_in_optimizer
-            modes = is_in_optimizer, self.has_autocast, self.compiled.is_active(), _allows_tf32(function)()
-            key = function, modes, is_squared, _signature((*args, *kwargs, result), self._memory.hold)
-            if costs.is_described(function):
-                return self.calls.extend(costs.described(function, args, kwargs, result, self))
-        if (times := self._times.get(key)) is None:
-            super()._count(function, args, kwargs, result)
-            calls, self.calls = self.calls, []
-            if is_in_optimizer:
-                calls = operators.without_counters(calls)
-                for call in calls:
-                    call.layer = "optimizer"
-            if len(self._times) == CACHED_CALLS:
-                self._times.clear()
-            times = self._times[key] = self._time_of(calls)
-        self._meter.add(*times)
-        if not is_in_optimizer and _returns_to_host(function):
-            self._meter.wait_for_value()
-
-
-def _transfer(size: int) -> operators.Call:
-    return operators.Call("consim::transfer", "", [([size], size, size)], [])
-
-
-@functools.cache
-def _allows_tf32(function: Any) -> Callable[[], bool]:
-    name = function.name().partition(".")[0]
-    return functools.partial(gpu.allows_tf32, name) if _engine.is_canonical(name) else bool
-
-
-@functools.cache
-def _returns_to_host(function: Any) -> bool:
-    """Whether the host needs a value, or a shape that depends on values. Indexing with integers doesn't."""
-    tags = {tag.name for tag in getattr(function, "tags", ())}
-    return bool(tags & {"data_dependent_output", "dynamic_output_shape"}) and function.name() != "aten::index.Tensor"
-
-
-@functools.cache
-def _is_free(function: Any) -> bool:
-    return getattr(function, "is_view", False) or "c10d" in function.namespace or function.namespace == "profiler"
-
-
-def _signature(values: Sequence[Any], visit: Callable[[Tensor], None]) -> Hashable:
-    """Returns what the time of an operator depends on, and visits its tensors. Scalars such as rates don't matter."""
-    parts: list[Hashable] = []
-    for value in values:
-        if isinstance(value, Tensor):
-            visit(value)
-            parts += (
-                (value.shape, value.stride(), value.dtype)
-                if value.layout is torch.strided and not value.is_nested
-                else [object()]
-            )
-        elif isinstance(value, (list, tuple)):
-            parts.append(_signature(value, visit))
-        elif isinstance(value, (bool, str)):
-            parts.append(value)
-    return tuple(parts)

@@ -2,6 +2,7 @@
 
 A tensor's memory counts from the first counted operator that makes or reads it, until it is freed. Memory that the
 program has put on the host doesn't count. Neither do the allocator's cache, the workspaces of kernels, or CUDA itself.
+In compiled code, fusion.py decides which tensors take memory.
 """
 
 from __future__ import annotations
@@ -34,6 +35,14 @@ def release(tensor: Tensor, copy: Tensor) -> None:
         share._memory.hold(copy)
 
 
+def share_of(tensor: Tensor) -> Share | None:
+    return getattr(compat.storage_of(tensor), "consim_share", None) if compat.has_storage(tensor) else None
+
+
+def assign(tensor: Tensor, share: Share | None) -> None:
+    compat.storage_of(tensor).consim_share = share
+
+
 class Memory:
     """All attributes are bytes.
 
@@ -50,37 +59,57 @@ class Memory:
     def reset_peak(self, *device: Any, **named: Any) -> None:
         self.recent_peak = self.allocated
 
-    def hold(self, tensor: Tensor) -> None:
-        if compat.has_storage(tensor) and not tensor.is_meta:
-            storage = compat.storage_of(tensor)
-            if (share := getattr(storage, "consim_share", None)) is None:
-                if hasattr(storage, "is_on_host"):
-                    return
-                share = storage.consim_share = _Share(self)
+    def hold(self, tensor: Tensor) -> Share | None:
+        """Counts a tensor's memory, unless its value is pending. Returns its share, if it is on the device."""
+        if not compat.has_storage(tensor):
+            return None
+        storage = compat.storage_of(tensor)
+        share: Share | None = getattr(storage, "consim_share", None)
+        if share is None:
+            if hasattr(storage, "is_on_host"):
+                return None
+            share = storage.consim_share = Share(self)
+        if not (share.pending or tensor.is_meta):
             share.resize(storage.nbytes())
+        return share
+
+    def share(self, tensor: Tensor) -> Share:
+        """Returns the share of a dense tensor on the device, without counting its memory."""
+        return share_of(tensor) or self.renew(tensor)
+
+    def renew(self, tensor: Tensor) -> Share:
+        """Gives a tensor a new, empty share. The old one counts for as long as a kernel needs its value."""
+        assign(tensor, share := Share(self))
+        return share
 
     def hold_as_one(self, tensor: Tensor, copy: Tensor) -> None:
         """Counts two tensors once, as long as either exists."""
         if compat.has_storage(tensor) and compat.has_storage(copy) and not tensor.is_meta:
             own, other = compat.storage_of(tensor), compat.storage_of(copy)
             if own.nbytes() == other.nbytes():
-                self.hold(tensor)
-                other.consim_share = getattr(own, "consim_share", None)
+                assign(copy, self.hold(tensor))
 
-    def _resize(self, original: Callable[..., Any], storage: Any, size: int) -> Any:
-        result = original(storage, size)
+    def _resize(self, original: Callable[..., Any], storage: Any, *args: Any, **kwargs: Any) -> Any:
+        result = original(storage, *args, **kwargs)
         if share := getattr(storage, "consim_share", None):
-            share.resize(size)
+            share.resize(storage.nbytes())
         return result
 
 
-class _Share:
-    """The part of the memory that one storage holds. It lives as an attribute of that storage."""
+class Share:
+    """The part of the memory that one storage holds. It lives as an attribute of that storage.
 
-    __slots__ = ("_memory", "_size")
+    Attributes:
+        pending: The value that no kernel has written yet, if any (see fusion.py).
+        kernel: The fused kernel that has read it last.
+    """
+
+    __slots__ = ("__weakref__", "_memory", "_size", "kernel", "pending")
 
     def __init__(self, memory: Memory) -> None:
         self._memory, self._size = memory, 0
+        self.pending: Any = None
+        self.kernel: Any = None
 
     def resize(self, size: int) -> None:
         if (size := size + -size % _BLOCK) != self._size:
