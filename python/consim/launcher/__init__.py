@@ -4,12 +4,15 @@ Each rank is a process. It reports its computation and communication to the coor
 as they exist, while the engine replays the same calls in simulated order (sim/kernel/replay.h). A rank waits for the
 engine only if its next action depends on time.
 
-    _coordinator/       the launching process: coordinator, exchange (tensors), table (result rows), copies,
+    _coordinator/       the launching process: coordinator, exchange (tensors), table (result rows), outcome, copies,
                         processes, interpreter, gpus (those of the host)
-    _rank/              a rank: program, rank, backend, proxy, clock, seeds; and what it records: steps, losses,
-                        measurer (when), measured (what), compute, compiled, memory, declarations
-    _hardware/          what a rank finds: machine, devices, streams; on a CPU also without_gpu, autocast,
-                        sync_batch_norm, shard_seeds
+    _rank/              a rank: program, rank, backend, proxy, clock, seeds, ending
+                        its threads: turns (their order), threads (Python's locks and queues), futures
+                        its steps: steps, losses, measurer (when), measured (what), declarations, wrappers, host_clock
+                        its cost: compute, counter, memory, compiled, regions, fusion, flex_attention
+    _hardware/          what a rank finds: machine, devices, streams, and with_gpu or without_gpu; the latter uses
+                        placement, autocast, attention, sync_batch_norm, shard_seeds and nvidia_smi
+    _operators/         the operators that only CUDA has
     shared by them      context, callers, wire, sketch, replicas
     _internals/         the private parts of PyTorch
 """
