@@ -188,6 +188,10 @@ constexpr std::array kChanges = {
            "declarations and PyTorch's categories decide which state of a custom model is averaged "
            "or follows its client",
            has_owned_state},
+    Change{15,
+           "in launched scripts, PyTorch's own code finds the simulated GPUs, and compiled code is "
+           "fused",
+           [](const Scenario&, const Assembly&) { return false; }},
 };
 static_assert(kChanges.back().version == base::kNumericsVersion, "each version needs a row");
 
