@@ -107,7 +107,17 @@ class Outcome(unittest.TestCase):
                 dist.all_reduce(weight.grad)
                 torch.optim.SGD([weight], 0.1).step()
 
+        def without_gradients(rank, exchange=gossip):
+            consim.declare(model := nn.Linear(4, 2))
+            for _ in range(2):
+                exchange(model)
+                consim.end_step(1)
+
+        def silently_without_gradients(rank):
+            without_gradients(rank, bool)
+
         self.check({after_a_broadcast: [SILENT], with_one_number: []})
+        self.check({without_gradients: [], silently_without_gradients: [SILENT]})
         self.assertEqual(findings(lambda rank: train(nn.Linear(4, 2), 2), nodes=1), set())
 
     def test_replicas_under_ddp(self):
@@ -122,6 +132,13 @@ class Outcome(unittest.TestCase):
             (model := DDP(nn.Linear(4, 2))).register_comm_hook(state, post_localSGD_hook.post_localSGD_hook)
             train(model, 3, gossip)
 
+        def with_uneven_inputs(rank):
+            model = DDP(nn.Linear(4, 2))
+            for _ in range(2):
+                with model.join():
+                    train(model, 2 + rank)
+
+        self.check({with_uneven_inputs: []})
         self.check({own_rates: [DRIFT], within_subgroups: [], with_a_custom_hook: []}, nodes=4)
 
     def test_replicas_under_fsdp(self):

@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import queue
+import select
 import socket
 import tempfile
 import threading
@@ -87,7 +88,9 @@ def by_lock():
 
 
 def by_library():
-    source = "import threading, torch.distributed as dist\ndef run(f): (t := threading.Thread(target=f)).start(); t.join()"
+    source = (
+        "import threading, torch.distributed as dist\ndef run(f): (t := threading.Thread(target=f)).start(); t.join()"
+    )
     library(source)["run"](swap)
 
 
@@ -101,6 +104,20 @@ def by_polling():
     thread = started(swap)
     while thread.is_alive():
         pass
+
+
+def by_yielding():
+    done = []
+    started(lambda: done.append(swap()))
+    while not done:
+        time.sleep(0)
+
+
+def by_an_imported_function():
+    source = (
+        "import threading\nfrom torch.distributed import isend\ndef run(f): (t := threading.Thread(target=f)).start()"
+    )
+    library(source + "; t.join()")["run"](swap)
 
 
 def by_polling_a_future():
@@ -149,7 +166,7 @@ class Threads(unittest.TestCase):
             started(lambda: (swap(1), time.sleep(0.5))).join()
             late.join()
 
-        ways = [by_event, by_queue, by_executor, by_lock, by_library, by_future]
+        ways = [by_event, by_queue, by_executor, by_lock, by_library, by_an_imported_function, by_future, by_yielding]
         expected = dict.fromkeys([*ways, by_polling, by_polling_a_future, by_polling_in_the_thread], MESSAGE)
         expected.update({overlapping: STEP, timing_out: MESSAGE + 3, at_once: MESSAGE + 0.5})
 
@@ -235,6 +252,93 @@ class Threads(unittest.TestCase):
         direct, threaded = launch(body, nodes=2), launch(lambda rank: started(body, rank).join(), nodes=2)
         self.assertTrue(threaded.steps.equals(direct.steps))
 
+    def test_threads_take_over_the_training_between_steps(self):
+        def body(rank, run):
+            train(model := nn.Linear(4, 2), 1, gossip)
+            run(train, model, 2, gossip)
+            train(model, 1, gossip)
+
+        def within_a_step(rank):
+            (model := nn.Linear(4, 2))(torch.ones(4)).sum().backward()
+            started(train, model, 1).join()
+
+        direct = launch(lambda rank: body(rank, lambda call, *args: call(*args)), nodes=3)
+        threaded = launch(lambda rank: body(rank, lambda *args: started(*args).join()), nodes=3)
+        self.assertEqual(len(direct.steps), 4)
+        self.assertTrue(threaded.steps.equals(direct.steps))
+        self.assertIn("runs during another thread's step", notes(launch(within_a_step, nodes=1)))
+
+    def test_a_thread_reads_the_simulated_clock_before_it_has_communicated(self):
+        def body(rank):
+            found = []
+            train(nn.Linear(2, 2), 2)
+            started(lambda: found.append(seconds_of(swap))).join()
+            started(lambda: found.append(seconds_of(lambda: time.sleep(0.01)))).join()  # which costs the rank no time
+            return [*found, seconds_of(lambda: started(lambda: (time.sleep(0.001), swap())).join())]
+
+        assert_allclose(returned(body, nodes=2), [[MESSAGE, 0.01, 0.001 + MESSAGE]] * 2, atol=TICKS)
+
+    def test_loops_that_check_a_flag_are_not_slowed_down(self):
+        def body(rank):
+            def check(work=bool, times=10_000):
+                for _ in range(times):
+                    stop.is_set() or work()
+
+            stop, x = threading.Event(), torch.ones(64, 64)
+            started(stop.wait, daemon=True)
+            idle = seconds_of(lambda: (started(check).join(), check()))
+            started(lambda: (dist.barrier(), stop.wait()), daemon=True)
+            dist.send(x, 1) if rank == 0 else dist.recv(x, 0)
+            plain = seconds_of(lambda: [x @ x for _ in range(100)])
+            return idle, seconds_of(lambda: check(lambda: x @ x, 100)) - plain
+
+        assert_allclose(returned(body, nodes=2, cluster=COUNTED), 0, atol=TICKS)
+
+    def test_threads_that_wait_for_a_time_or_for_the_main_thread_end(self):
+        def body(rank):
+            def until_the_end():
+                while threading.main_thread().is_alive():
+                    time.sleep(0.01)
+
+            source = "import threading, time, torch.distributed as dist\ndef beat(): time.sleep(3600); dist.barrier()"
+            library(source + "\nthreading.Thread(target=beat, daemon=True).start()")
+            started(until_the_end)
+            started(threading.main_thread().join)
+            threading.Timer(0.01, (is_over := torch.zeros(1)).fill_, [1]).start()
+            while not is_over:
+                dist.all_reduce(is_over)
+            return isinstance(queue.SimpleQueue(), queue.SimpleQueue)
+
+        with mock.patch("consim.launcher._rank.watch.LOOK", 3600):  # so no thread is freed
+            self.assertEqual(returned(body, nodes=2), [True, True])
+
+    def test_only_a_thread_that_holds_up_another_is_stuck(self):
+        def body(rank):
+            def block(*args):
+                select.select([], [], [], 0.3)  # longer than MAX_BUSY
+                return 0
+
+            def monitor():
+                while not done:
+                    select.select([], [], [], 0.001)
+                    sum(range(10_000))
+
+            done = []
+            thread = started(monitor)
+            done.append(True)
+            thread.join()
+            late = started(lambda: (time.sleep(0.001), swap()))
+            list(torch.utils.data.DataLoader([0], collate_fn=block))
+            late.join()
+            with concurrent.futures.ThreadPoolExecutor(1) as pool:
+                pool.submit(swap).result()
+                with mock.patch("consim.launcher._rank.watch.MAX_STUCK", 0.1):
+                    block()
+                return pool.submit(swap).result()
+
+        with mock.patch.multiple("consim.launcher._rank.watch", LOOK=0.05, MAX_BUSY=0.2):
+            self.assertEqual(returned(body, nodes=2), [1, 0])
+
     def test_threads_that_never_communicate_change_nothing(self):
         def body(rank, has_threads):
             def prefetch():
@@ -262,7 +366,7 @@ class Threads(unittest.TestCase):
             for thread in threads:
                 thread.join()
 
-        with mock.patch("consim.launcher._rank.turns.LOOK", 0.05):
+        with mock.patch("consim.launcher._rank.watch.LOOK", 0.05):
             plain, threaded = (launch(lambda rank, one=one: body(rank, one), 2, COUNTED) for one in (False, True))
         assert_allclose(threaded.steps, plain.steps, atol=2e-8)  # each piece of a computation is rounded to 1 ns
         self.assertEqual(notes(threaded), notes(plain))
@@ -304,7 +408,7 @@ class Threads(unittest.TestCase):
             "100 simulated hours in recv": in_vain,
             "hasn't communicated sleeps": asleep,
         }
-        with mock.patch.multiple("consim.launcher._rank.turns", LOOK=0.05, MAX_BUSY=0.2, MAX_STUCK=0.5):
+        with mock.patch.multiple("consim.launcher._rank.watch", LOOK=0.05, MAX_BUSY=0.2, MAX_STUCK=0.5):
             for message, body in cases.items():
                 with self.subTest(message), self.assertRaisesRegex(consim.LaunchError, message):
                     launch(body, nodes=2)

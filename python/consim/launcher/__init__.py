@@ -7,7 +7,7 @@ engine only if its next action depends on time.
     _coordinator/       the launching process: coordinator, exchange (tensors), table (result rows), outcome, copies,
                         processes, interpreter, gpus (those of the host)
     _rank/              a rank: program, rank, backend, proxy, clock, seeds, ending
-                        its threads: turns (their order), threads (Python's locks and queues), futures
+                        its threads: turns (their order), watch, threads (Python's locks and queues), futures
                         its steps: steps, losses, measurer (when), measured (what), declarations, wrappers, host_clock
                         its cost: compute, counter, memory, compiled, regions, fusion, flex_attention
     _hardware/          what a rank finds: machine, devices, streams, and with_gpu or without_gpu; the latter uses

@@ -143,8 +143,8 @@ class Coordinator:
                     self._table.note(f"a send or collective of {unmatched} was never matched by the other ranks")
                 if not any(self._table.steps) and not self._run.settings()["counts_operators"]:
                     self._table.note("cluster.step_time applies to steps, but no backward pass led to an update")
-                training = sum(map(bool, self._table.steps)) * (self._run.settings()["ranks"] // self._size)
-                self._outcome.finish(training, self._table.largest_parameter)
+                copies = self._run.settings()["ranks"] // self._size
+                self._outcome.finish(self._table.steps, copies, self._table.largest_parameter)
                 return "complete", ""
             is_finished = self._advance()
             if problem := self._run.check_output():
@@ -366,13 +366,14 @@ class Coordinator:
         self._run.sleep(rank.number, seconds)
 
     def on_backward(self, rank: _Rank) -> None:
-        self._outcome.begin_training(rank.number)
+        self._outcome.begin_training(rank.number, is_backward=True)
 
     def on_checksums(self, rank: _Rank, step: int, checksums: dict[Replicas, int]) -> Any:
         return lambda progress: self._outcome.compare(step, checksums)
 
     def on_step(self, rank: _Rank, report: StepReport) -> Any:
         rank.step += 1
+        self._outcome.begin_training(rank.number, is_backward=False)
         return functools.partial(self._table.end_step, rank.number, report)
 
     def on_prolong(self, rank: _Rank, idle_seconds: float) -> Any:

@@ -45,7 +45,8 @@ class SimulatedGroup(c10d.ProcessGroup):
     def _group_of_thread(self) -> Group:
         """`async_save` uses the CPU's backend, whose collectives have an order of their own, beside the GPU's."""
         thread = self._own.turns.current()
-        return self._group._replace(is_for_threads=True) if thread and thread.is_pytorchs else self._group
+        is_pytorchs = thread is not None and thread.creator.startswith("torch.")
+        return self._group._replace(is_for_threads=True) if is_pytorchs else self._group
 
     def _timing(self, tensors: Tensors, is_collective: bool = True) -> Timing:
         """The engine can delay a collective until others have ended. For anything else, the rank itself waits."""

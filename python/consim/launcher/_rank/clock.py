@@ -43,7 +43,7 @@ class Clock:
             simulated[getattr(time, name)] = lambda origin=origin: (origin + self.read()) / 10**9
             simulated[getattr(time, f"{name}_ns")] = lambda origin=origin: origin + self.read()
         replacements = {id(real): ByCaller(real, own, self._reads_simulated_time) for real, own in simulated.items()}
-        replacements[id(time.sleep)] = ByCaller(time.sleep, self._sleep, _has_simulated_time)
+        replacements[id(time.sleep)] = ByCaller(time.sleep, self._sleep, self._sleeps_in_simulated_time)
         substitute(replacements, [vars(time), vars(timeit), *imported, *self._importers])
 
     def _reads_simulated_time(self, frame: FrameType) -> bool:
@@ -51,11 +51,18 @@ class Clock:
             self.of_host.on_read(frame, self.notes.setdefault)
         return is_simulated
 
+    def _sleeps_in_simulated_time(self, frame: FrameType) -> bool:
+        """A library's own thread that takes turns must pass its turn on while it sleeps."""
+        if _has_simulated_time(frame):
+            return True
+        thread = self.rank.turns.sharing() if self.rank else None
+        return thread is not None and thread.creator == frame.f_globals.get("__name__")
+
     def read(self) -> int:
         """Returns the time in nanoseconds."""
         rank = self.rank
         if rank and not rank.is_its_thread():
-            return max(self._last, getattr(self._of_thread, "time", 0))
+            return max(self._slept + rank.turns.read_clock(), self._last, getattr(self._of_thread, "time", 0))
         now = self._slept + (rank.now() if rank else max(self._ends))
         self._last = max(now, self._last + TICK)
         if rank and self._last - now >= MAX_LEAD:  # a busy loop
@@ -65,13 +72,15 @@ class Clock:
     def _sleep(self, seconds: float) -> None:
         if not seconds >= 0:
             raise ValueError("sleep length must be non-negative")
-        if self.rank and self.rank.is_its_thread():
-            if seconds > 0:
-                self.rank.sleep(float(seconds))
+        if self.rank and seconds == 0:  # a loop lets other threads run
+            self.rank.turns.poll_failed("sleep", bool)
+            self._real_sleep(0)
+        elif self.rank and self.rank.is_its_thread():
+            self.rank.sleep(float(seconds))
         else:
+            self._of_thread.time = self.read() + round(seconds * 1e9)
             if not (self.rank and self.rank.turns.sleep(seconds)):
                 self._real_sleep(seconds)
-            self._of_thread.time = self.read() + round(seconds * 1e9)
             self._slept += 0 if self.rank else round(seconds * 1e9)
 
     def publish_end(self, rank: Rank) -> None:

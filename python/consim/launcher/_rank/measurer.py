@@ -52,7 +52,7 @@ class _Ended:
 class Measurer:
     def __init__(self, rank: Rank, record_every: int, declared: measured.Declared) -> None:
         self._rank, self._record_every, self._declared = rank, record_every, declared
-        self.wrappers = Wrappers()
+        self.wrappers, self.compares_replicas = Wrappers(), True
         self._ended: _Ended | None = None
         self._sizes: tuple[int, ...] = ()
         self._unreported: Measure | None = None
@@ -97,7 +97,7 @@ class Measurer:
 
     def _compare_replicas(self, ended: _Ended) -> None:
         is_due = ended.step % _COMPARED_EVERY == 0 or ended.step & (ended.step - 1) == 0
-        if is_due and not self._rank.is_timing_only:
+        if is_due and self.compares_replicas and not self._rank.is_timing_only:
             with unobserved(self._rank):
                 if checksums := self.wrappers.checksums(ended.parameters):
                     self._rank.tell("checksums", ended.step, checksums)

@@ -155,6 +155,7 @@ class Program:
                 *self._notes,
                 *rank.meter.notes(),
                 *self._machine.notes,
+                *self._steps.notes,
                 *self._threads.notes,
                 *self._clock.notes,
             ]:

@@ -37,7 +37,7 @@ class Rank:
         self.sleeps: list[tuple[str, float]] = []  # places and seconds, since the last computation or wait
         self.time = 0  # the last reading of the clock, in nanoseconds
         self._is_time_current = False
-        self.is_asking = False
+        self.is_calling = False  # whether it is sending to the coordinator, or waiting for a reply
         self.messages = self.computations = 0  # all messages so far, and those that followed a computation
         self.epoch = 0  # changes with whatever tells a loop with a poll from a busy loop
         self._requests = itertools.count()
@@ -62,20 +62,23 @@ class Rank:
         if computed or name in ("wait", "wait_for_any", "charge", "sleep"):
             self._is_time_current, self._busy_wait = False, 0.0
             self._polled.clear()
+        self.is_calling = True  # the coordinator may hold the rank back
         try:
             wire.send(self.connection, (computed, name, arguments))
         except ConnectionError:
             _leave()
+        finally:
+            self.is_calling = False
 
     def ask(self, name: str, *arguments: Any) -> Any:
         self.tell(name, *arguments)
-        self.is_asking = True
+        self.is_calling = True
         try:
             return wire.receive(self.connection)[0]
         except ConnectionError:
             _leave()
         finally:
-            self.is_asking = False
+            self.is_calling = False
 
     def fail(self, reason: str) -> NoReturn:
         """Ends the run, from any thread."""
@@ -111,18 +114,20 @@ class Rank:
         """Lets time pass in a busy loop, which then ends at most 1/256 too late."""
         if what in self._polled:
             waited, pause = self._busy_wait, next_pause(self._busy_wait)
-            if waited > MAX_BUSY_WAIT:
-                fail(self.connection, f"deadlock: rank {self.number} ({place()}) has polled for 100 simulated hours")
-            if waited > 0.01:
-                self.note(
-                    f"polls without computation in between ({place()}) count as a busy loop, in which time passes"
-                )
+            self.check_busy_wait(waited)
             if not self.turns.sleep(pause):
                 self.pause(pause)
             self._busy_wait = waited + pause
         else:
             self.turns.offer()
         self._polled.add(what)
+
+    def check_busy_wait(self, waited: float) -> None:
+        """Takes the simulated seconds that have passed in a loop of polls."""
+        if waited > MAX_BUSY_WAIT:
+            fail(self.connection, f"deadlock: rank {self.number} ({place()}) has polled for 100 simulated hours")
+        if waited > 0.01:
+            self.note(f"polls without computation in between ({place()}) count as a busy loop, in which time passes")
 
     def block_of(self, tensor: torch.Tensor) -> wire.Block:
         """Requires a paused meter."""

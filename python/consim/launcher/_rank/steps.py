@@ -29,6 +29,7 @@ from consim.launcher._rank.measurer import Measurer, harmless, unobserved
 from consim.launcher._rank.proxy import Proxy
 from consim.launcher._rank.rank import Rank
 from consim.launcher._rank.turns import Thread
+from consim.launcher.callers import place
 
 RESERVED_NAMES = ("step", "simulated_time", "bytes_sent")
 _ON_META = "tensors on the meta device take no device memory and ignore autocast; call to_empty first"
@@ -42,6 +43,7 @@ class Steps:
         self._losses, self._witness = Losses(rank), measured.Witness()
         self._measurer = Measurer(rank, record_every, declared)
         self.is_active = True  # False in a forked child
+        self.notes: dict[str, None] = {}  # of threads that can't send them
         self._done = 0
         self._trainer: Thread | None = None
         self._uses_optimizer = self._has_inferred = self._awaits_forward = False
@@ -67,7 +69,7 @@ class Steps:
         self._probes: dict[int, int] = {}
 
     def _is_observing(self) -> bool:
-        """Steps belong to the thread of the latest backward pass, for as long as that runs."""
+        """Steps belong to the thread of the latest backward pass, until that thread ends or another takes over."""
         thread, trainer = self._rank.turns.current(), self._trainer
         is_trainer = thread is trainer or trainer is None or trainer.has_ended
         return self.is_active and thread is not None and is_trainer
@@ -90,6 +92,8 @@ class Steps:
         return self._backward(original, outputs, inputs, *args, **kwargs)
 
     def _backward(self, original: Callable[..., Any], tensors: Any, *args: Any, **kwargs: Any) -> Any:
+        if not self._is_observing():
+            self._take_over()
         if self._backward_depth or not self._is_observing() or training.is_preparing_pipeline():
             return original(tensors, *args, **kwargs)
         self._rank.turns.bind()
@@ -106,6 +110,15 @@ class Steps:
             self._backward_depth -= 1
             self._probes = self._probe()
             self._watch_forward()
+
+    def _take_over(self) -> None:
+        """Gives the steps to the calling thread, unless another one is between a backward pass and its update."""
+        thread = self._rank.turns.current()
+        if thread and not self._backward_depth and (self._updated or not self._losses.passes):
+            self._trainer = thread
+        elif self.is_active and not training.is_in_backward():
+            cause = "runs during another thread's step" if thread else "doesn't take turns"
+            self.notes[f"the backward passes of a thread ({place()}) belong to no step, since it {cause}"] = None
 
     def _before_backward(self, outputs: Sequence[Any]) -> list[Tensor]:
         """Returns the tensors that the pass will differentiate."""
@@ -192,6 +205,7 @@ class Steps:
         if self._is_observing() and error[0] is None:
             self._end_if_updated()
             self._measure_ended(is_last=True)
+            self._measurer.compares_replicas = False  # from here on, equal step numbers needn't be the same step
         return original(join, *error)
 
     def _watch_forward(self) -> None:
@@ -264,7 +278,7 @@ class Steps:
         self._rank.tell("step", StepReport(self._done, loss, self._learning_rate, evidence, idle_seconds))
         self._rank.meter.begin_step(max(1, self._losses.passes))
         self._clear()
-        self._rank.turns.offer(is_step=True)
+        self._rank.turns.offer(reads_clock=True)
 
     def _measure_ended(self, is_last: bool = False) -> None:
         if self._is_observing():

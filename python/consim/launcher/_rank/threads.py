@@ -1,7 +1,7 @@
 """Makes Python's threads, locks and queues take turns (turns.py), if the code that creates them may communicate.
 
-That is the program, `torch.distributed`, and any module of a library that imports it. The threads of other modules,
-such as data loaders, loggers and progress bars, stay as they are.
+That is the program, `torch.distributed`, and any module of a library that has a name for it or one of its functions.
+The threads of other modules, such as data loaders, loggers and progress bars, stay as they are.
 """
 
 from __future__ import annotations
@@ -27,6 +27,10 @@ from consim.launcher._rank.turns import Thread, Turns
 from consim.launcher.callers import Globals, constructor, is_own, place, substitute
 
 _PASSED_OVER = {"threading", "queue", "concurrent.futures.thread", "concurrent.futures._base"}
+_CALLS = (
+    "send recv isend irecv batch_isend_irecv barrier broadcast reduce all_reduce gather all_gather scatter "
+    "reduce_scatter all_to_all all_to_all_single all_gather_into_tensor reduce_scatter_tensor all_gather_object"
+).split()
 _MATRIX_OPERATOR = re.compile("mm$|matmul|linear$|convolution|attention|rnn")
 _monotonic = time.monotonic  # before it is replaced
 _threading: Any = threading  # for its private names
@@ -46,7 +50,11 @@ def _creator() -> FrameType | None:
 def _may_communicate(frame: FrameType, module: str) -> bool:
     if module.partition(".")[0] == "torch":
         return module.startswith("torch.distributed.")
-    return is_own(frame) or id(torch.distributed) in map(id, list(frame.f_globals.values()))
+    return is_own(frame) or not _distributed_ids().isdisjoint(map(id, list(frame.f_globals.values())))
+
+
+def _distributed_ids() -> set[int]:
+    return {id(torch.distributed), *(id(getattr(torch.distributed, name, torch.distributed)) for name in _CALLS)}
 
 
 class Lock:
@@ -89,6 +97,7 @@ class Threads:
         self.notes: dict[str, None] = {}
         self._started: dict[threading.Thread, Thread] = {}  # those that take turns
         self._local = threading.local()
+        self._begin_main()
         self._modes: list[Any] = []  # the dispatch modes that count operators
         self._skipping: Any = None
 
@@ -107,7 +116,12 @@ class Threads:
             made._block = Lock(turns)
             return made
 
-        class SimpleQueue(real_queue):  # type: ignore[valid-type,misc]
+        class OfQueues(type):
+            def __instancecheck__(cls, value: Any) -> bool:
+                kinds = real_queue, vars(queue)["_PySimpleQueue"]
+                return isinstance(value, kinds) if cls is SimpleQueue else super().__instancecheck__(value)
+
+        class SimpleQueue(real_queue, metaclass=OfQueues):  # type: ignore[valid-type,misc]
             def __new__(cls, *args: Any, **kwargs: Any) -> Any:
                 return vars(queue)["_PySimpleQueue"]() if cls is SimpleQueue and _creator() else super().__new__(cls)
 
@@ -122,14 +136,16 @@ class Threads:
         wrap(threading.Thread, "is_alive", self._is_alive)
         wrap(concurrent.futures.ThreadPoolExecutor, "submit", self._submit)
         wrap(concurrent.futures.Future, "done", self._polling(True))
-        wrap(threading.Event, "is_set", self._polling(True))
+        wrap(threading.Event, "is_set", self._polling(True, takes_lock=False))
         wrap(queue.Queue, "empty", self._polling(False))
 
     def count_like_this_thread(self) -> None:
         self._modes = [one for one in compat.dispatch_modes() if one is not self._skipping]
 
     def finish(self) -> None:
-        """Waits for the threads that Python waits for at exit."""
+        """Waits for the threads that Python waits for at exit. These may wait for the main thread to end."""
+        self._has_main_ended = True
+        self._main_is_running.release()
         if any(not one.has_ended for one in self._started.values()):
             vars(concurrent.futures.thread)["_python_exit"]()
         while left := [real for real, one in self._started.items() if not (real.daemon or one.has_ended)]:
@@ -138,13 +154,17 @@ class Threads:
     def after_fork(self) -> None:
         self._started, self._modes = {}, []
         self._turns.reset()
+        self._begin_main()
+
+    def _begin_main(self) -> None:
+        self._has_main_ended, self._main_is_running = False, Lock(self._turns)
+        self._main_is_running.acquire()
 
     def _start(self, original: Callable[..., None], real: threading.Thread) -> None:
         thread, creator = None, _creator()
         if creator and real.ident is None:
             code = getattr(getattr(real, "_target", None) or real.run, "__code__", None)
-            is_pytorchs = str(creator.f_globals.get("__name__")).startswith("torch.")
-            thread = self._turns.add((creator.f_code, creator.f_lineno, code), is_pytorchs)
+            thread = self._turns.add((creator.f_code, creator.f_lineno, code), str(creator.f_globals.get("__name__")))
         if real.ident is None and (thread or self._modes):
             where = place()
             wrap(real, "run", lambda run: self._run(run, real, thread, where))
@@ -174,6 +194,10 @@ class Threads:
             ] = None
 
     def _join(self, original: Callable[..., None], real: threading.Thread, timeout: float | None = None) -> None:
+        if real is threading.main_thread() and threading.current_thread() in self._started:
+            if self._main_is_running.acquire(timeout=-1 if timeout is None else max(timeout, 0)):
+                self._main_is_running.release()
+            return
         thread = self._started.get(real)
         if thread and not thread.has_ended and not thread.why_free and real is not threading.current_thread():
             if self._turns.wait_until(lambda: thread.has_ended, timeout, thread) and not thread.has_ended:
@@ -181,14 +205,17 @@ class Threads:
         original(real, None if thread and thread.has_ended else timeout)
 
     def _is_alive(self, original: Callable[..., bool], real: threading.Thread) -> bool:
+        if real is threading.main_thread() and real is not threading.current_thread():
+            self._turns.poll_failed(real, lambda: self._has_main_ended)
+            return original(real) and not self._has_main_ended
         if (thread := self._started.get(real)) and not thread.has_ended:
             self._turns.poll_failed(thread, lambda: thread.has_ended)
         return original(real) and not (thread and thread.has_ended)
 
-    def _polling(self, awaited: bool) -> Callable[..., bool]:
+    def _polling(self, awaited: bool, takes_lock: bool = True) -> Callable[..., bool]:
         def poll(original: Callable[[Any], bool], polled: Any) -> bool:
             if self._turns.sharing() and original(polled) != awaited and is_own(sys._getframe(2)):
-                self._turns.poll_failed(id(polled), bool)
+                self._turns.poll_failed(id(polled), bool if takes_lock else lambda: original(polled) == awaited)
             return original(polled)
 
         return poll

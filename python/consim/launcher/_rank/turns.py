@@ -14,29 +14,32 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import math
-import sys
 import threading
 import time
 from collections.abc import Callable, Hashable, Iterator
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from consim.launcher._internals import training
-from consim.launcher.callers import is_own, place
+from consim.launcher._rank import watch
+from consim.launcher.callers import place
 from consim.launcher.wire import next_pause
 
 if TYPE_CHECKING:
     from consim.launcher._rank.rank import Rank, Work
 
-# Seconds on the host: between two looks at the thread that has the turn, until it counts as busy for good, and until
-# it ends the run by holding up a bound thread.
-LOOK, MAX_BUSY, MAX_STUCK = 1.0, 10.0, 60.0
+# A loop whose polls take no simulated time pauses for so many seconds after so many polls, near the host's own pace.
+_PAUSE, _POLLS_PER_PAUSE = 1e-3, 1000
+_MAX_OFFERS = 256  # between two readings of the clock, which wake the sleeping threads that aren't bound
 
 _monotonic, _RLock, _wait = time.monotonic, threading.RLock, threading.Condition.wait  # before they are replaced
 _NOT_STARTED = (
-    "it was started before init_process_group, or by a library's module that doesn't import torch.distributed; start "
-    "it in your own code"
+    "it was started before init_process_group, by a thread that doesn't take turns, or by a library's module that has "
+    "no name for torch.distributed or its functions; start it later, in your own code"
 )
-_UNSEEN = "it, or a thread that it waited for, has blocked outside Python's locks and queues, as on a socket"
+_UNSEEN = (
+    "it, or a thread that it waited for, has run long without a message, or has blocked outside the locks and queues "
+    "that the launched program has created, as on a socket"
+)
 _FROM_OUTSIDE = "it has waited for a thread that runs on its own, such as a library's"
 
 
@@ -46,19 +49,30 @@ class Wait:
 
     is_over: Callable[[], bool] = bool
     work: Work | None = None
-    deadline: float = math.inf  # simulated seconds
+    deadline: float = math.inf  # simulated seconds; time that passes on the host brings it closer
+    due: float = math.inf  # the same, had the thread always waited in simulated time
     is_sleep: bool = False  # and not a timeout
     lock: Any = None
     place: str = ""
     is_ended_from_outside: bool = False
 
 
+@dataclasses.dataclass
+class _Polls:
+    """A thread's failed polls of one object, since it last did anything else."""
+
+    state: tuple[int, int]  # the rank's epoch, and the thread's waits
+    computed: float  # the reading of the rank's meter
+    count: int = 0
+    waited: float = 0.0  # simulated seconds
+
+
 @dataclasses.dataclass(eq=False)
 class Thread:
     origin: Hashable = None  # equal for threads that run the same code
     is_bound: bool = False
-    is_pytorchs: bool = False  # whether torch.distributed has started it
-    ident: int = 0
+    creator: str = ""  # the module that has started it
+    ids: tuple[int, int] = (0, 0)  # in Python and in the kernel
     wait: Wait | None = None
     why_free: str = ""
     has_ended: bool = False
@@ -67,8 +81,9 @@ class Thread:
     has_posted: bool = False  # a request, in this turn
     is_late: bool = False  # whether it could have continued during another thread's computation
     has_computed: bool = False  # before it was bound
-    time: float = 0.0  # the last deadline that it has reached
-    polled: dict[Hashable, tuple[int, float]] = dataclasses.field(default_factory=dict)
+    time: float = 0.0  # when its last wait that has expired was due
+    waits: int = 0  # for a lock, a thread or a time
+    polled: dict[Hashable, _Polls] = dataclasses.field(default_factory=dict)
 
 
 class Turns:
@@ -84,8 +99,8 @@ class Turns:
         self._rank: Rank
         self._binds: dict[Hashable, bool] = {}  # by origin: whether such threads were bound or freed
         self._chooser = 0  # the ident of the thread that is passing the turn on
+        self._offers = 0  # since the clock was read for sleeping threads
         self._advances = 0  # counts what bound threads have done while others waited
-        self._idle_until = 0.0  # the last deadline that was awaited on the host, in which no simulated time passes
         self.reset()
 
     def reset(self) -> None:
@@ -95,7 +110,7 @@ class Turns:
         self._local, self._changed = threading.local(), threading.Condition(_RLock())
 
     def begin(self, rank: Rank) -> None:
-        self._rank, self._threads, self.main.ident = rank, [self.main], threading.get_ident()
+        self._rank, self._threads, self.main.ids = rank, [self.main], _ids()
         self._holder = self._local.thread = self.main
 
     def end(self) -> None:
@@ -105,6 +120,7 @@ class Turns:
                 if not thread.is_bound:
                     self._free(thread, "the main thread has ended")
             self._threads, self._holder = self._threads[:1], self.main
+            self._local.thread = self.main  # another thread may have called init_process_group
 
     def current(self) -> Thread | None:
         """Returns the calling thread if it has the turn. On a GPU, autograd's own thread stands in for its caller."""
@@ -135,18 +151,18 @@ class Turns:
         if thread.time and (left := thread.time - self._now()) > 0:
             self.sleep(left)
 
-    def add(self, origin: Hashable, is_pytorchs: bool) -> Thread | None:
+    def add(self, origin: Hashable, creator: str) -> Thread | None:
         """Returns a thread that the caller is about to start, or None if it will be free."""
         with self._changed:
             if self.current() is None or self._binds.get(origin) is False:
                 return None
-            self._threads.append(thread := Thread(origin, origin in self._binds, is_pytorchs, wait=_ready()))
+            self._threads.append(thread := Thread(origin, origin in self._binds, creator, wait=_ready()))
             return thread
 
     @contextlib.contextmanager
     def running(self, thread: Thread) -> Iterator[None]:
         """Surrounds the whole life of a thread."""
-        self._local.thread, thread.ident = thread, threading.get_ident()
+        self._local.thread, thread.ids = thread, _ids()
         with self._changed:
             self._await_turn(thread)
         try:
@@ -173,11 +189,12 @@ class Turns:
         if offers:
             self.offer()
 
-    def offer(self, is_step: bool = False) -> None:
+    def offer(self, reads_clock: bool = False) -> None:
         """Lets the other threads continue if they can. Only the main thread does so without having to wait."""
         if self.sharing() is self.main:
-            if is_step and any(one.wait and one.wait.deadline < math.inf for one in self._threads):
-                self._now()  # wakes the sleeping threads that aren't bound
+            self._offers = 0 if reads_clock else (self._offers + 1) % _MAX_OFFERS
+            if self._offers == 0 and any(one.wait and one.wait.deadline < math.inf for one in self._threads):
+                self._now()
             self._block(_ready())
 
     def before_request(self, group: Any = None) -> None:
@@ -210,16 +227,43 @@ class Turns:
         return self._block(Wait(is_sleep=True), seconds)
 
     def poll_failed(self, what: Hashable, is_over: Callable[[], bool]) -> None:
-        """Turns a busy loop into a wait, which ends at most 1/256 too late."""
-        if thread := self.sharing():
-            epoch, waited = thread.polled.get(what, (-1, 0.0))
-            if epoch == self._rank.epoch:
-                self.wait_until(is_over, pause := next_pause(waited))
-                waited += pause
-            else:
-                self.offer()
-                waited = 0.0
-            thread.polled = {**dict(list(thread.polled.items())[-16:]), what: (self._rank.epoch, waited)}
+        """Lets the other threads run. `is_over` must not take a lock."""
+        if (thread := self.sharing()) is None:
+            return
+        rank, polls = self._rank, thread.polled.pop(what, None)
+        if polls is None or polls.state != (rank.epoch, thread.waits):
+            polls = None
+            self.offer(reads_clock=True)
+        elif thread.is_bound and polls.computed != rank.meter.total():  # the loop computes, so time passes
+            polls = None
+            self.offer(reads_clock=True) if thread is self.main else self._block(_ready())
+        else:
+            self._pause_loop(thread, polls, is_over)
+        polls = polls or _Polls((0, 0), 0.0)
+        polls.state, polls.computed = (rank.epoch, thread.waits), rank.meter.total() if thread.is_bound else 0.0
+        thread.polled = {**dict(list(thread.polled.items())[-16:]), what: polls}
+
+    def _pause_loop(self, thread: Thread, polls: _Polls, is_over: Callable[[], bool]) -> None:
+        """Between bound threads, a busy loop becomes a wait, which ends at most 1/256 too late.
+
+        Any other loop may well be working, as when it checks a flag for each sample. Its pauses must not grow."""
+        polls.count += 1
+        if thread.is_bound and self._has_bound_thread():
+            self._rank.check_busy_wait(polls.waited)
+            self.wait_until(is_over, pause := next_pause(polls.waited))
+            polls.waited += pause
+        elif polls.count % _POLLS_PER_PAUSE == 0:
+            self.wait_until(is_over, _PAUSE)
+
+    def read_clock(self) -> int:
+        """Returns the rank's time in nanoseconds to the thread that has the turn, without binding it. Others get 0."""
+        if self.current() is None:  # a free thread must not wait for the mutex
+            return 0
+        with self._changed:
+            if self.current() is None:
+                return 0
+            with self._choosing():
+                return self._rank.now()
 
     def on_release(self, lock: Any) -> None:
         """Precedes the release of a lock, by any thread."""
@@ -240,9 +284,10 @@ class Turns:
                 return False
             advances, computations, wait.place = self._advances, self._rank.computations, place()
             if seconds is not None:
-                is_simulated = thread.is_bound and (wait.is_sleep or self._has_bound_thread())
-                wait.deadline = max(self._now(), 0.0 if is_simulated else self._idle_until) + seconds
+                wait.deadline = self._now() + seconds
+                wait.due = max(wait.deadline, 0.0 if thread.is_bound else thread.time + seconds)
             thread.wait, thread.has_woken, thread.has_posted = wait, False, False
+            thread.waits += wait.is_over is not _always and seconds != 0
             try:
                 self._pass_on(thread)
                 self._await_turn(thread)
@@ -252,7 +297,7 @@ class Turns:
                 raise
             if wait.is_ended_from_outside and not thread.why_free:
                 self._after_wait_for_outside(thread, self._advances != advances)
-            could_continue = wait.work is not None or wait.deadline <= thread.time
+            could_continue = wait.work is not None or wait.due <= thread.time
             thread.is_late = thread is not self.main and could_continue and self._rank.computations != computations
             return not thread.why_free
 
@@ -275,7 +320,7 @@ class Turns:
                 chosen = chosen or self._idle(waiting)
         if chosen and chosen.wait:
             if not chosen.wait.is_over() and chosen.wait.deadline < math.inf:
-                chosen.time = chosen.wait.deadline
+                chosen.time = chosen.wait.due
             self._advances += chosen.is_bound and chosen is not previous and not chosen.wait.is_ended_from_outside
             self._holder = chosen
             self._changed.notify_all()
@@ -309,41 +354,43 @@ class Turns:
         return first if self._wait_on_host(waiting, wait.deadline) else None
 
     def _wait_on_host(self, waiting: list[tuple[Thread, Wait]], deadline: float) -> bool:
-        """Returns whether the deadline was reached before a free thread has woken one of the waiting ones."""
+        """Lets only the host's time pass. Returns whether the deadline came before a free thread has ended a wait."""
         if deadline == math.inf and self._has_bound_thread() and threading.active_count() <= len(self._threads):
             places = ", ".join(wait.place for _, wait in waiting)
             self._rank.fail(f"deadlock: the threads of rank {self._rank.number} wait for each other ({places})")
-        end = _monotonic() + deadline - max(self._idle_until, self._rank.time / 1e9)
+        seconds = max(0.0, deadline - self._rank.time / 1e9)
+        end = _monotonic() + seconds
         while self._holder is None and not any(wait.is_over() for _, wait in waiting):
             if (left := end - _monotonic()) <= 0:
-                self._idle_until = max(self._idle_until, deadline)
+                for _, wait in waiting:
+                    wait.deadline -= seconds
                 return True
             is_released = any(wait.is_ended_from_outside for _, wait in waiting)  # or about to be
             _wait(self._changed, min(left, 1e-4 if is_released else 0.05))
         return False
 
     def _await_turn(self, thread: Thread) -> None:
-        start, watch = _monotonic(), _Watch()
+        start, seen = _monotonic(), watch.Watch()
         while self._holder is not thread and not thread.why_free:
-            if not _wait(self._changed, LOOK) and (holder := self._holder) and holder is not thread:
-                watch.look(holder, None if self._rank.is_asking else self._rank.messages)
-                if watch.is_stuck and thread in self._threads:
-                    self._on_stuck(holder, thread, _monotonic() - start, watch.stuck_seconds)
+            if not _wait(self._changed, watch.LOOK) and (holder := self._holder) and holder is not thread:
+                seen.look(*holder.ids, None if self._rank.is_calling else self._rank.messages)
+                if (seen.is_stuck or seen.is_hopeless) and thread in self._threads:
+                    self._on_stuck(holder, thread, _monotonic() - start, seen.is_hopeless)
         thread.wait = None
 
-    def _on_stuck(self, holder: Thread, thread: Thread, waited: float, stuck_seconds: float) -> None:
+    def _on_stuck(self, holder: Thread, thread: Thread, waited: float, is_hopeless: bool) -> None:
         """The holder of the turn may be waiting for this thread, in a way that can't be seen."""
         wait = thread.wait or Wait()
         if not holder.is_bound:
             self._free(holder, _UNSEEN)
         elif not thread.is_bound:
-            if wait.is_over() or waited > wait.deadline - max(self._idle_until, self._rank.time / 1e9):
+            if wait.is_over() or waited > wait.deadline - self._rank.time / 1e9:
                 self._free(thread, _UNSEEN)
-        elif stuck_seconds >= MAX_STUCK:
+        elif is_hopeless and (wait.is_over() or wait.work or wait.deadline < math.inf):  # an idle thread holds up none
             self._fail(
                 wait.place,
-                f"this thread has waited {MAX_STUCK:.0f} s for another one, which is in a busy loop or has blocked "
-                "outside Python's locks and queues; wait with join, an Event or a Queue",
+                f"this thread has waited {watch.MAX_STUCK:.0f} s for another one, which is in a busy loop or has "
+                "blocked outside Python's locks and queues; wait with join, an Event or a Queue",
             )
 
     def _free(self, thread: Thread, why: str) -> None:
@@ -384,32 +431,13 @@ class Turns:
         self._rank.fail(f"the threads of rank {self._rank.number} ({where}) have no reproducible order: {cause}")
 
 
+def _always() -> bool:
+    return True
+
+
 def _ready() -> Wait:
-    return Wait(lambda: True)
+    return Wait(_always)
 
 
-class _Watch:
-    """Tells from repeated looks whether the holder of the turn is getting nowhere.
-
-    Attributes:
-        is_stuck: Whether it has used next to no CPU time since the last look, or very much without a message.
-        stuck_seconds: How long it has been blocked, or within one function of the program.
-    """
-
-    def __init__(self) -> None:
-        self.is_stuck, self.stuck_seconds = False, 0.0
-        self._state: Any = None
-        self._code: Any = None
-        self._first = self._last = 0.0
-
-    def look(self, holder: Thread, messages: int | None) -> None:
-        frame = sys._current_frames().get(holder.ident)  # None if the thread couldn't be started
-        used = time.clock_gettime(time.pthread_getcpuclockid(holder.ident)) if frame else 0.0
-        if messages is None or (holder, messages) != self._state:
-            self._state, self._first, self.is_stuck, self.stuck_seconds = (holder, messages), used, False, 0.0
-        else:
-            is_blocked = used - self._last < LOOK / 500
-            self.is_stuck = is_blocked or used - self._first > MAX_BUSY
-            is_in_place = is_blocked or (frame is not None and frame.f_code is self._code and is_own(frame))
-            self.stuck_seconds = self.stuck_seconds + LOOK if is_in_place else 0.0
-        self._last, self._code = used, frame and frame.f_code
+def _ids() -> tuple[int, int]:
+    return threading.get_ident(), threading.get_native_id()

@@ -20,14 +20,15 @@ from consim.launcher._rank import measured
 
 class Wrappers:
     def __init__(self) -> None:
-        self._wrappers: weakref.WeakKeyDictionary[Any, str] = weakref.WeakKeyDictionary()
+        # By name and id, since a subclass needn't be hashable:
+        self._wrappers: weakref.WeakValueDictionary[tuple[str, int], Any] = weakref.WeakValueDictionary()
         for kind, name in ((DistributedDataParallel, "DDP"), (FullyShardedDataParallel, "FSDP")):
             wrap(kind, "__init__", self._registering(name))
 
     def _registering(self, name: str) -> Callable[..., None]:
         def initialize(original: Callable[..., None], wrapper: Any, *args: Any, **kwargs: Any) -> None:
             original(wrapper, *args, **kwargs)
-            self._wrappers[wrapper] = name
+            self._wrappers[name, id(wrapper)] = wrapper
 
         return initialize
 
@@ -47,7 +48,7 @@ class Wrappers:
 
     def _groups(self, parameters: Sequence[Any]) -> Iterator[tuple[str, Any, list[Tensor]]]:
         trained = set(map(id, parameters))
-        for wrapper, name in list(self._wrappers.items()):
+        for (name, _), wrapper in list(self._wrappers.items()):
             group, copied = training.replicated_by(wrapper)
             yield name, group, [one for one in copied if id(one) in trained]
         for one in parameters:
