@@ -146,6 +146,33 @@ class Fusion(unittest.TestCase):
         }
         self.check(body, expected)
 
+    def test_the_gradient_of_a_bias_does_not_keep_that_of_the_activations_alive(self):
+        def body():
+            x, w = torch.ones(128, 128), torch.ones(128, 128)
+            biases = [torch.ones(128, requires_grad=True) for _ in range(8)]
+
+            def layers(x):
+                for bias in biases:
+                    x = torch.addmm(bias, x, w)
+                return x
+
+            return {"passes": memory(lambda: torch.autograd.grad(torch.compile(layers)(x), biases, x))[1] // 1}
+
+        self.check(body, {"passes": 3})  # the output, and the gradients before and after one product
+
+    def test_both_kinds_of_checkpointing_are_fused(self):
+        def body():
+            from torch.utils.checkpoint import checkpoint
+
+            def passes(is_reentrant):
+                x, gradient = torch.ones(N, requires_grad=True), torch.ones(N)
+                function = torch.compile(lambda: checkpoint(chain, x, use_reentrant=is_reentrant))
+                return traffic(lambda: function().backward(gradient))
+
+            return {"reentrant": passes(True), "other": passes(False)}
+
+        self.check(body, {"reentrant": 2 + 3, "other": 2 + 3})  # the backward pass reads x and the gradient
+
     def test_arithmetic_is_not_free_and_ddp_pays_for_gradients_that_it_only_copies(self):
         def arithmetic():
             x = torch.ones(N)
@@ -277,6 +304,14 @@ class Counting(unittest.TestCase):
         assert_allclose([moved, number], [1, 3], **CLOSE)
         assert_allclose(output, expected, atol=1e-5)  # float32 sums in another order
         self.assertFalse(any("failed" in note for note in result.notes))
+
+    def test_mapping_a_file_is_free(self):
+        def body():
+            return timed(lambda: torch.from_file(__file__, size=64, dtype=torch.uint8))
+
+        result = run(body, device=TRAFFIC)
+        self.assertLess(result.summary["return_values"][0], 2e-6)  # the clock's own tick; writing 64 bytes takes 64 µs
+        self.assertFalse(any("unknown" in note for note in result.notes))
 
     def test_an_error_in_counting_is_a_note_and_the_program_continues(self):
         def train():

@@ -26,8 +26,14 @@ Shape = tuple[list[int], int, int]  # sizes, elements, bytes
 # Each of these has the arguments of native_batch_norm, or of its backward operator, up to the last tensor that counts.
 _BATCH_NORMS = {"aten::cudnn_batch_norm", "aten::miopen_batch_norm", "aten::_native_batch_norm_legit"}
 _BATCH_NORMS_BACKWARD = {"aten::cudnn_batch_norm_backward", "aten::miopen_batch_norm_backward"}
-# A GPU draws dropout's mask within the kernel that applies it. The others only change or wrap metadata.
-_FREE = {"aten::bernoulli_", "aten::_coalesced_", "aten::_sparse_coo_tensor_with_dims_and_tensors", "aten::set_"}
+# A GPU draws dropout's mask within the kernel that applies it. The others only wrap memory or change metadata.
+_FREE = {
+    "aten::bernoulli_",
+    "aten::_coalesced_",
+    "aten::_sparse_coo_tensor_with_dims_and_tensors",
+    "aten::from_file",
+    "aten::set_",
+}
 
 FLOAT32, TF32, HALF = range(3)
 

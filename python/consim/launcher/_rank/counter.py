@@ -100,6 +100,7 @@ class Counter(operators.Counter):
             self._meter.wait_for_value()
 
     def _charge(self, function: Any, args: Any, kwargs: Any, result: Any) -> None:
+        COMPILED.follow_recomputation()
         if function in _BUCKET_COPIES and training.is_moving_gradients():
             for tensor in tensors_in(args):
                 self._fusion.keep(tensor)
@@ -112,6 +113,7 @@ class Counter(operators.Counter):
         elif COMPILED.is_active() and _is_fusible(function) and can_fuse(tensors_in((*args, result))):
             self._fuse(function, args, kwargs, result)
         else:
+            self._fusion.before_unfused(tensors_in(args))
             self._meter.add(*self._cost(function, args, kwargs, result, False))
 
     def _fuse(self, function: Any, args: Any, kwargs: Any, result: Any) -> None:

@@ -3,7 +3,8 @@
 The program runs eagerly, but the simulated device is lazy. The result of a fusible operator is a pending value, which
 takes neither time nor memory. Operators that share a tensor join one kernel. That kernel runs when an operator that
 can't be fused needs one of its values, or when the compiled code ends. It reads each of its inputs once, and writes
-the values that the program or autograd still holds, into the memory of inputs that are no longer needed.
+the values that the program or autograd still holds, into the memory of inputs that are no longer needed. A
+kernel that only reduces its inputs, as for the gradient of a bias, runs before the next operator that can't be fused.
 
 A value isn't written if its inputs are less than twice its size, since reading them again costs less than writing and
 reading the value. Later kernels recompute it, and its inputs stay in memory instead. This is a greedy form of the
@@ -98,6 +99,7 @@ class Fusion:
     def __init__(self, memory: Memory, emit: Callable[[Call], None]) -> None:
         self._memory, self._emit = memory, emit
         self._kernels: dict[_Kernel, None] = {}  # those that haven't run, in order
+        self._grown: dict[_Kernel, None] = {}  # since the last operator that can't be fused
         self._postponed: list[weakref.ref[_Value]] = []  # values that their kernels haven't written
         self._casts: weakref.WeakValueDictionary[Any, Share] = weakref.WeakValueDictionary()
         self._is_finished = True
@@ -115,6 +117,7 @@ class Fusion:
             self.read(tensor)
         reads = [self._reads(inputs, work) for inputs, _ in parts]
         kernel = self._join([read.source for its in reads for read in its])
+        self._grown[kernel] = None
         for its, (_, outputs) in zip(reads, parts):
             for tensor in outputs:
                 part = work._replace(flops=work.flops * tensor.numel() / max(1, elements))
@@ -146,6 +149,15 @@ class Fusion:
         if (share := share_of(tensor)) and share.pending:
             self._require(share)
 
+    def before_unfused(self, inputs: Iterable[Tensor]) -> None:
+        """Runs the kernels whose results are small. By waiting they would save little, and keep their inputs alive."""
+        for tensor in inputs if self._grown else ():
+            self.read(tensor)
+        while self._grown:
+            kernel, _ = self._grown.popitem()
+            if kernel in self._kernels and _only_reduces(kernel):
+                self._run(kernel)
+
     def catch_up(self) -> None:
         """Runs the kernels that precede a message or a reading of the clock.
 
@@ -167,6 +179,7 @@ class Fusion:
                 self._require(share)
         while self._kernels:
             self._run(next(iter(self._kernels)))
+        self._grown.clear()
         self._postponed.clear()
         self._casts.clear()
 
@@ -272,6 +285,13 @@ def _trace(outputs: Iterable[_Value], written: dict[_Value, Share]) -> tuple[flo
                 seen.add(source)
                 values.append(source)
     return sum(min(whole, sum(size for _, size in its)) for (_, whole), its in views.items()), values
+
+
+def _only_reduces(kernel: _Kernel) -> bool:
+    """Whether writing and reading all its results costs less than reading its largest operand."""
+    results = dict(_alive(kernel.values))
+    largest = max((read.size for value in _trace(results, {})[1] for read in value.reads), default=0)
+    return 2 * sum(value.size for value in results) < largest
 
 
 def _call(outputs: dict[_Value, Share]) -> Call | None:

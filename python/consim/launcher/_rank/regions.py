@@ -7,6 +7,8 @@ import contextlib
 import threading
 from collections.abc import Iterator
 
+import torch
+
 from consim.launcher._internals import training
 
 _KEPT_BOUNDS = 1 << 16  # far more than the forward passes that can await their backward passes
@@ -32,16 +34,25 @@ class Regions:
             yield is_outermost
         finally:
             self._depth.value -= 1
-            last, bounds = training.next_node_number(), self._bounds
-            if is_outermost and last > first and not (bounds and first < bounds[-1]):  # each thread has its own numbers
-                bounds += first, last
-                if len(bounds) > 2 * _KEPT_BOUNDS:
-                    del bounds[:-_KEPT_BOUNDS]
+            if is_outermost:
+                self._add_nodes_since(first)
+
+    def follow_recomputation(self) -> None:
+        """Adds the current operator's node if a region's backward pass creates it, as reentrant checkpointing does."""
+        if self._bounds and not self._depth.value and torch.is_grad_enabled() and self.is_active():
+            self._add_nodes_since(training.next_node_number() - 1)
 
     def is_active(self) -> bool:
         if self._depth.value:
             return True
         return bool(self._bounds) and bisect.bisect(self._bounds, training.node_number()) % 2 == 1
+
+    def _add_nodes_since(self, first: int) -> None:
+        last, bounds = training.next_node_number(), self._bounds
+        if last > first and not (bounds and first < bounds[-1]):  # each thread has its own numbers
+            bounds += first, last
+            if len(bounds) > 2 * _KEPT_BOUNDS:
+                del bounds[:-_KEPT_BOUNDS]
 
 
 COMPILED = Regions()
