@@ -197,6 +197,20 @@ class Tensors(unittest.TestCase):
 
         self.assertEqual(returned(body, nodes=2), [[0, 1, 0, 0], [1, 0, 1, 1]])
 
+    def test_code_of_pytorch_that_depends_on_their_place_runs(self):
+        def body(rank):
+            rnn, x = nn.utils.rnn, torch.ones(3, 2, device="cuda")
+            lazy = nn.Sequential(nn.LazyLinear(2), nn.LazyBatchNorm1d()).cuda()
+            packed = rnn.pack_padded_sequence(x[..., None], [2, 3], enforce_sorted=False)
+            padded, lengths = rnn.pad_packed_sequence(nn.LSTM(1, 1).cuda()(packed)[0])
+            tensors = [lazy(x), lazy[1].running_mean, packed.data, padded, packed.batch_sizes, lengths]
+            tensors.append(torch.export.export(lazy[0], (x,)).module()(x))
+            return [one.is_cuda for one in tensors], torch.Generator().manual_seed(7)
+
+        places, generator = returned(body, nodes=1, cluster={})[0]
+        self.assertEqual(places, [True, True, True, True, False, False, True])
+        self.assertEqual(generator.initial_seed(), 7)
+
     def test_a_checkpoint_on_the_host_is_no_device_memory(self):
         def body(rank):
             stored, parameter = torch.load(io.BytesIO(file.getvalue()), "cpu"), torch.zeros(1024, device="cuda")

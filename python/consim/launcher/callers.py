@@ -87,7 +87,8 @@ def constructor(real: Any, make: Callable[..., Any], *others: type) -> type:
         "__instancecheck__": lambda cls, value: isinstance(value, (real, *others)),
         "__getattr__": lambda cls, key: getattr(real, key),
     }
-    made: type = type("Constructor", (type,), methods)(real.__name__, (), {"__module__": real.__module__})
+    module = real.__module__.removesuffix("._C")  # pickle must find this very class there
+    made: type = type("Constructor", (type,), methods)(real.__name__, (), {"__module__": module})
     return made
 
 

@@ -252,6 +252,7 @@ class OnCpu(Devices):
                 tensor.pin_memory: self._pin,
                 tensor.is_pinned: self._is_pinned,
                 tensor.record_stream: lambda *args, **kwargs: None,
+                **dict.fromkeys(gpu.WITH_LENGTHS, self._with_lengths),
             }
         )
 
@@ -260,6 +261,7 @@ class OnCpu(Devices):
         gpu.surround_backward(self._unseen_like)
         gpu.surround_callbacks(self._callback)
         gpu.place_outside_of_modes(self._in_place)
+        gpu.trace_on_cpu()
         for compiled in (torch.ScriptFunction, torch.ScriptMethod):
             wrap(compiled, "__call__", lambda call, *a, **k: self._run(call, a, k) if self.uses_cuda else call(*a, **k))
 
@@ -302,7 +304,7 @@ class OnCpu(Devices):
                 return result
         if gpu.can_clone(result):
             with self._uncounted():
-                result = result.clone()
+                result = gpu.clone(result)
             with without_function_modes():
                 placement.put(result, place)
         return result
@@ -337,6 +339,15 @@ class OnCpu(Devices):
             return question(tensor) if place == HOST else on_gpu(place)
 
         return answer
+
+    def _with_lengths(self, function: Any, *args: Any, **kwargs: Any) -> Any:
+        def call(*args: Any, **kwargs: Any) -> Any:
+            data, lengths = function(*args, **kwargs)
+            with without_function_modes():
+                placement.put(lengths, HOST)
+            return data, lengths
+
+        return self._run(call, args, kwargs) if self.uses_cuda else function(*args, **kwargs)
 
     def _type(self, function: Any, tensor: Tensor, dtype: Any = None, *args: Any, **kwargs: Any) -> Any:
         if dtype is None:

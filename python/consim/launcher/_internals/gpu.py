@@ -10,6 +10,7 @@ from typing import Any
 
 import torch
 from torch import Tensor
+from torch._subclasses.meta_utils import MetaConverter
 from torch.distributed._shard.sharded_tensor import ShardedTensorBase
 from torch.distributed.tensor import _op_schema
 from torch.distributed.tensor import _random as tensor_random
@@ -21,6 +22,8 @@ from consim.launcher._internals.patching import changing, wrap, wrap_everywhere,
 
 parse_move = torch._C._nn._parse_to  # reads the arguments of `Module.to`
 print_tensor = torch._tensor_str._str
+# These return a tensor on the device of their input, and the lengths of sequences on the host.
+WITH_LENGTHS = torch._pack_padded_sequence, torch._pad_packed_sequence  # type: ignore[attr-defined]
 _is_transformed = torch._C._functorch.is_functorch_wrapped_tensor  # type: ignore[attr-defined]
 
 
@@ -63,6 +66,24 @@ def is_plain(tensor: Tensor) -> bool:
 
 def can_clone(tensor: Tensor) -> bool:
     return is_plain(tensor) or hasattr(tensor, "__tensor_flatten__")
+
+
+def clone(tensor: Tensor) -> Tensor:
+    """Also copies the placeholder of a lazy module, which allows only a few functions."""
+    if not isinstance(tensor, torch.nn.parameter.UninitializedTensorMixin):  # type: ignore[attr-defined]
+        return tensor.clone()
+    with torch._C.DisableTorchFunction():
+        return tensor.clone().as_subclass(type(tensor))
+
+
+def trace_on_cpu() -> None:
+    """Makes the fake copies of tensors, as in `torch.export`, name the CPU, or autograd would call the driver."""
+
+    def convert(original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        with torch._C.DisableTorchFunction():
+            return original(*args, **kwargs)
+
+    wrap(MetaConverter, "__call__", convert)
 
 
 def parts_of(tensor: Any) -> list[Tensor]:
