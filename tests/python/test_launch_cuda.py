@@ -18,6 +18,7 @@ from launching import launch, returned
 from torch import nn
 
 import consim
+from consim.launcher._hardware import generators
 
 # The public names that can't work without a GPU, by what their error names, which is the reason.
 REJECTED = {
@@ -115,6 +116,32 @@ def seeded_draws():
     return torch.cat([first, torch.rand(2)]), was_initialized
 
 
+RANDOM_CALLS = """
+torch.rand(4, device="cuda"); torch.randperm(9, device=x.device); torch.randn_like(x); x.clone().exponential_()
+torch.multinomial(x[0], 8); nn.Dropout()(x); nn.RReLU()(-x); nn.Linear(2, 2, device="cuda").weight; F.gumbel_softmax(x)
+nn.init.trunc_normal_(x.clone()); nn.init.orthogonal_(x[0].clone()); torch.distributions.Beta(x, x).sample()
+F.scaled_dot_product_attention(x, x, x, dropout_p=0.5); F.fractional_max_pool2d(x.cumsum(1), 2, 5); noise(x)
+torch.svd_lowrank(x[0] + torch.eye(8, device="cuda"), 2)[0]; lstm(x)[0]; attention(x, x, x)[0]
+torch.ops.aten.bernoulli.p(x, 0.5); torch.vmap(torch.rand_like, randomness="different")(x)
+"""
+
+
+def draws_on_the_wrong_generator():
+    """Returns the calls whose values don't follow the GPU's seed alone, or that advance the host's generator."""
+    noise = torch.library.custom_op("test::noise", torch.rand_like, mutates_args=(), schema="(Tensor x) -> Tensor")
+    names = dict(torch=torch, nn=nn, F=nn.functional, x=torch.ones(2, 8, 8, device="cuda"), noise=noise)
+    names.update(lstm=nn.LSTM(8, 8, 2, dropout=0.5).cuda(), attention=nn.MultiheadAttention(8, 2, 0.5).cuda())
+
+    def drawn(call, on_host, on_gpu):
+        state = torch.manual_seed(on_host).get_state()
+        torch.cuda.manual_seed(on_gpu)
+        return eval(call, names).tolist(), torch.equal(state, torch.get_rng_state())
+
+    calls = RANDOM_CALLS.strip().replace("\n", "; ").split("; ")
+    results = {call: [drawn(call, *seeds) for seeds in ((0, 1), (2, 1), (0, 3))] for call in calls}
+    return [call for call, (first, same, other) in results.items() if not (first == same != other and first[1])]
+
+
 def triton_kernel():
     import triton
 
@@ -136,7 +163,7 @@ def answers():
     def body(rank):
         warnings.simplefilter("ignore")
         asked = seeded_draws, repeated_draws, other_calls, private_entry_points, public_names, nvidia_smi
-        return rank or {"triton": outcome(triton_kernel), **{one.__name__: one() for one in asked}}
+        return rank or {**{one.__name__: one() for one in asked}, "triton": outcome(triton_kernel)}
 
     result = launch(body, 2, {"device": "h100-sxm5-80gb", "step_time": "1 ms"})
     return {**result.summary["return_values"][0], "notes": "\n".join(result.notes)}
@@ -173,6 +200,47 @@ class Driver(unittest.TestCase):
         self.assertEqual(
             rejected, [f"consim doesn't simulate nvidia-smi {one}" for one in ("--query-gpu=power.draw", "topo -m")]
         )
+
+
+@launches
+class Generators(unittest.TestCase):
+    def test_calls_on_the_gpu_draw_from_its_generator_alone(self):
+        for cluster in ({}, {"step_time": "1 ms"}):
+            self.assertEqual(returned(lambda rank: draws_on_the_wrong_generator(), nodes=1, cluster=cluster), [[]])
+
+    def test_activation_checkpointing_repeats_the_mask_of_dropout(self):
+        def body(rank):
+            found = []
+            for is_reentrant in (False, True):
+                x = torch.ones(64, device="cuda", requires_grad=True)
+                y = torch.utils.checkpoint.checkpoint(nn.functional.dropout, x, use_reentrant=is_reentrant)
+                y.sum().backward()
+                found.append(torch.equal(x.grad, y))
+            return found
+
+        self.assertEqual(returned(body, nodes=1), [[True, True]])
+
+    def test_every_operator_that_pytorch_tags_as_random_is_known(self):
+        names = [one.removeprefix("aten::") for one in torch._C._dispatch_get_all_op_names() if "aten::" in one]
+        operators = [getattr(getattr(torch.ops.aten, a), b or "default") for a, _, b in (n.partition(".") for n in names)]
+        random = [one for one in operators if torch.Tag.nondeterministic_seeded in one.tags]
+        self.assertGreater(len(random), 100)
+        self.assertEqual([one for one in random if not generators.may_draw(one.overloadpacket)], [])
+
+    def test_ranks_with_one_seed_agree_on_each_device_whatever_they_draw_on_the_other(self):
+        def body(rank):
+            torch.manual_seed(7)
+            torch.rand(100 * rank)
+            on_gpu = torch.rand(4, device="cuda")
+            torch.manual_seed(7)
+            torch.rand(100 * rank, device="cuda")
+            own = torch.rand(4, device="cuda", generator=torch.Generator("cuda").manual_seed(7))
+            return torch.rand(4).tolist(), on_gpu.tolist(), own.tolist(), torch.cuda.initial_seed()
+
+        first, second = returned(body, nodes=2)
+        on_host = torch.rand(4, generator=torch.Generator().manual_seed(7)).tolist()
+        self.assertEqual([first, second], [(on_host, first[1], first[1], 7)] * 2)
+        self.assertNotEqual(first[1], on_host)
 
 
 @launches

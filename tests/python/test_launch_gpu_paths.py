@@ -79,9 +79,17 @@ def sharded_optimizer(rank, folder):
 
 
 def scaled_and_fused(rank, folder):
-    model, scaler = fsdp.fully_shard(make()), torch.amp.GradScaler()
-    scaler.scale(model(X[rank]).square().mean()).backward()
-    scaler.unscale_(optimizer := SGD(model.parameters(), fused=True))
+    return scaled(DDP(make().cuda()), rank, fused=True)
+
+
+def scaled_and_sharded(rank, folder):
+    return scaled(fsdp.fully_shard(make()), rank)  # PyTorch has no fused SGD for DTensors
+
+
+def scaled(model, rank, **options):
+    scaler = torch.amp.GradScaler()
+    scaler.scale(model(X[rank].cuda()).square().mean()).backward()
+    scaler.unscale_(optimizer := SGD(model.parameters(), **options))
     assert nn.utils.clip_grad_norm_(model.parameters(), 100).is_cuda and scaler.get_scale() == 65536
     scaler.step(optimizer)
     scaler.update()
@@ -118,7 +126,7 @@ def through_checkpoint(shard, rank, folder):
 WAYS = {
     one.__name__: one
     for one in (hybrid_shard, offloaded_fsdp1, offloaded_fsdp2, offloaded_activations, inputs_that_ddp_moves)
-    + (sharded_optimizer, scaled_and_fused, tensor_parallel, pipeline)
+    + (sharded_optimizer, scaled_and_fused, scaled_and_sharded, tensor_parallel, pipeline)
 }
 WAYS.update({f"saved_{one.__name__}": functools.partial(through_checkpoint, one) for one in (FSDP, fsdp.fully_shard)})
 

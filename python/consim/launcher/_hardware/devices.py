@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import threading
 import weakref
 from collections.abc import Callable
@@ -11,7 +12,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from consim.launcher._hardware import placement
+from consim.launcher._hardware import generators, placement
 from consim.launcher._hardware.placement import HOST
 from consim.launcher._internals import dispatcher, gpu
 from consim.launcher._internals.dispatcher import without_function_modes
@@ -65,6 +66,10 @@ class Devices(torch.overrides.TorchFunctionMode):
         """Runs a call that names no device."""
         return function(*args, **kwargs)
 
+    def _drawing_on_gpu(self, function: Any) -> Any:
+        """Returns a version of a function that draws from the GPU's random generator."""
+        return function
+
     def place_of(self, device: Any) -> int | None:
         """Returns the index of a CUDA device, `HOST` for the CPU, and None for any other value."""
         if type(device) is int:
@@ -111,7 +116,8 @@ class Devices(torch.overrides.TorchFunctionMode):
         if function in _BORROWING and args and isinstance(args[0], Tensor):
             return self._move(place, args[0], lambda: function(*args, **kwargs))
         with self._uncounted() if place == HOST else contextlib.nullcontext():
-            result = function(*args, **kwargs)
+            draws = place != HOST and generators.may_draw(function)
+            result = (self._drawing_on_gpu(function) if draws else function)(*args, **kwargs)
         if isinstance(result, Tensor):
             result = self._settled(result, place, function in _BORROWING)
             if place == HOST:
@@ -234,7 +240,7 @@ class OnCpu(Devices):
 
     def __init__(self, clock: Clock, notes: dict[str, None]) -> None:
         super().__init__(clock)
-        self._notes = notes
+        self._notes, self.generator = notes, generators.DefaultGenerator()
         tensor: Any = Tensor
         answers = {
             tensor.device.__get__: lambda index: torch.device("cuda", index),
@@ -267,6 +273,7 @@ class OnCpu(Devices):
 
     def _stand_in(self) -> torch.device:
         self._notes[_ON_CPU] = None
+        torch.cuda.init()  # otherwise, activation checkpointing wouldn't restore the GPU's generator
         return _FOR_CUDA
 
     def _place_of_tensor(self, tensor: Tensor) -> int | None:
@@ -276,10 +283,18 @@ class OnCpu(Devices):
     def _is_on_gpu(self, tensor: Tensor) -> bool:
         return self._place_of_tensor(tensor) not in (None, HOST)
 
+    def _drawing_on_gpu(self, function: Any) -> Any:
+        return functools.partial(self.generator.call, function)
+
     def _run(self, function: Any, args: Any, kwargs: Any) -> Any:
+        call = function
+        if generators.may_draw(function):
+            with without_function_modes():
+                if placement.of_all((*args, *kwargs.values()), settles=False) != HOST:
+                    call = self._drawing_on_gpu(function)
         outer, _running.args = _running.args, args
         try:
-            result = function(*args, **kwargs)
+            result = call(*args, **kwargs)
         finally:
             _running.args = outer
         if isinstance(result, (Tensor, list, tuple)):

@@ -12,6 +12,7 @@ import numpy
 import torch
 import torch.distributed as dist
 
+from consim.launcher._hardware.generators import DefaultGenerator
 from consim.launcher._internals import dispatcher
 
 _SEEDS, _REMEMBERED = 1 << 62, 1 << 16
@@ -21,18 +22,19 @@ class ShardSeeds:
     """Replaces PyTorch's `OffsetBasedRNGTracker` on the CPU, whose generator can't skip to an offset.
 
     Each operator draws one number, which seeds the generator together with the shard's coordinates. PyTorch first
-    copies rank 0's CUDA generator to the others. Copying the CPU's would give all ranks the same data too, so if their
-    seeds differ, the number is replaced by one from a generator that they share. The replacements are remembered,
-    since activation checkpointing repeats an operator after restoring only the rank's own generator.
+    copies rank 0's CUDA generator to the others. Here, if their seeds differ, the number is replaced by one from a
+    generator that they share. The replacements are remembered, since activation checkpointing repeats an operator after
+    restoring only the rank's own generator.
     """
 
     distribute_region_enabled = True
+    default: DefaultGenerator
 
     def __init__(self, device_mesh: Any, run_state_sync: bool = True) -> None:
         self._shared: Callable[[int], int] | None = None
         if run_state_sync:
             with dispatcher.without_dispatch_modes():
-                seed = torch.initial_seed() % _SEEDS
+                seed = self.default.own.initial_seed() % _SEEDS
                 dist.all_reduce(extremes := torch.tensor([seed, -seed], device="cpu"), dist.ReduceOp.MAX)
                 if int(extremes.sum()):
                     shared = random.Random(int(extremes[0]))
@@ -40,6 +42,11 @@ class ShardSeeds:
 
     @contextlib.contextmanager
     def _distribute_region(self, spec: Any, generator: torch.Generator | None = None) -> Iterator[None]:
+        with self.default.lent(), self._seeded(spec, generator):
+            yield
+
+    @contextlib.contextmanager
+    def _seeded(self, spec: Any, generator: torch.Generator | None) -> Iterator[None]:
         places = zip(spec.mesh.get_coordinate(), spec.placements)
         shard = [index for index, placement in places if hasattr(placement, "dim")]
         with dispatcher.without_dispatch_modes():

@@ -10,20 +10,18 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-from consim.launcher._hardware import attention, autocast, sync_batch_norm
+from consim.launcher._hardware import attention, autocast, generators, sync_batch_norm
 from consim.launcher._hardware.devices import OnCpu
 from consim.launcher._hardware.placement import HOST
 from consim.launcher._hardware.shard_seeds import ShardSeeds
 from consim.launcher._hardware.streams import Streams
 from consim.launcher._internals import driver, gpu
 from consim.launcher._internals.patching import wrap, wrap_everywhere
-from consim.launcher.callers import ByCaller, constructor, substitute_everywhere
+from consim.launcher.callers import constructor, substitute_everywhere
 
-_ONE_GENERATOR = "torch.cuda.manual_seed seeds the CPU's generator, which is the only one"
 _TENSOR_TYPES = ("Float", "Double", "Half", "BFloat16", "Long", "Int", "Short", "Char", "Byte", "Bool")
 _CUDA = 1  # the number of the device type
 _AnyStream: Any = torch.Stream  # type: ignore[attr-defined]
-_CpuGenerator: Any = torch.Generator
 
 
 def install(
@@ -41,45 +39,28 @@ def install(
     substitute_everywhere(torch.cuda, "Stream", Stream)
     substitute_everywhere(torch.cuda, "Event", Event)
     vars(torch)["Stream"] = constructor(_AnyStream, lambda *args, **kwargs: _any_stream(devices, *args, **kwargs))
-    _share_the_generator(devices, notes)
+    _replace_generators(devices)
     _replace_tensor_types()
     wrap(nn.SyncBatchNorm, "forward", sync_batch_norm.forward)
     gpu.allow_gpu_features_on_cpu()
     gpu.avoid_gpu_libraries()
+    ShardSeeds.default = devices.generator
     gpu.use_tracker(ShardSeeds)
     gpu.checkpoint_as_on_gpu(lambda: devices.uses_cuda)
     attention.install()
     autocast.install()
 
 
-def _share_the_generator(devices: OnCpu, notes: dict[str, None]) -> None:
+def _replace_generators(devices: OnCpu) -> None:
     def make(device: Any = "cpu") -> Any:
         if (place := devices.place_of(device)) is None or place == HOST:
-            return _CpuGenerator(device)
-        generator = _Generator()
+            return generators.CpuGenerator(device)
+        generator = generators.Generator()
         generator.index = place
         return generator
 
-    def manual_seed(seed: int) -> None:
-        if seed != torch.initial_seed():
-            notes[_ONE_GENERATOR] = None
-        torch.manual_seed(seed)
-
-    def is_separate(frame: Any) -> bool:
-        return bool(frame.f_globals is not vars(torch.random))  # `torch.manual_seed` seeds all devices
-
-    vars(torch)["Generator"] = constructor(_CpuGenerator, make)
-    vars(torch.cuda)["default_generators"] = (torch.default_generator,) * torch.cuda.device_count()
-    for name in ("manual_seed", "manual_seed_all"):
-        substitute_everywhere(torch.cuda, name, ByCaller(getattr(torch.cuda, name), manual_seed, is_separate))
-
-
-class _Generator(_CpuGenerator):
-    index = 0
-
-    @property
-    def device(self) -> torch.device:
-        return torch.device("cuda", self.index)
+    vars(torch)["Generator"] = constructor(generators.CpuGenerator, make)
+    vars(torch.cuda)["default_generators"] = (devices.generator.own,) * torch.cuda.device_count()
 
 
 class _TensorType(type):

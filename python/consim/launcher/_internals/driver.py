@@ -143,7 +143,7 @@ def _devices_and_streams(driver: Driver) -> dict[str, Any]:
         "_cuda_getDeviceCount": _cuda.device_count,
         "_cuda_hasPrimaryContext": lambda index: _cuda.is_initialized() and index == driver.device(),
         "_accelerator_isAllocatorInitialized": _constant(True),
-        "_accelerator_getDefaultGenerator": _constant(torch.default_generator),
+        "_accelerator_getDefaultGenerator": lambda index: _cuda.default_generators[index],
         "_accelerator_getStream": driver.stream,
         "_accelerator_setStream": lambda stream: driver.set_stream(*ids(stream)),
         "_cuda_getCurrentStream": lambda index: ids(driver.stream(index)),

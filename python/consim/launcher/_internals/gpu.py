@@ -45,6 +45,14 @@ def is_operator(function: Any) -> bool:
     return isinstance(function, torch._ops.OpOverload)
 
 
+def is_custom_operator(function: Any) -> bool:
+    """Whether a library or the program has defined this operator, whose kernel may call any of PyTorch's."""
+    if not isinstance(function, (torch._ops.OpOverload, torch._ops.OpOverloadPacket)):
+        return isinstance(function, torch._ops.HigherOrderOperator)
+    namespace = str(function).partition(".")[0]
+    return namespace not in ("aten", "prim", "profiler") and "c10d" not in namespace
+
+
 def is_torchscript(file: Any) -> bool:
     """Whether `torch.load` would pass this file on to `torch.jit.load`."""
     serialization: Any = torch.serialization

@@ -20,11 +20,18 @@ import torch
 
 from consim.launcher._internals.patching import wrap
 
+
+def _set_torch_state(state: torch.Tensor) -> None:
+    """Restores the CPU's generator, and gives its seed to those of the GPUs, as `torch.manual_seed` had done."""
+    torch.set_rng_state(state)
+    torch.cuda.manual_seed_all(torch.initial_seed())
+
+
 # For each generator: the name of its seeding function, and the functions that get and set its state.
 _GENERATORS: dict[Any, tuple[str, Any, Any]] = {
     random: ("seed", random.getstate, random.setstate),
     numpy.random: ("seed", numpy.random.get_state, numpy.random.set_state),
-    torch: ("manual_seed", torch.get_rng_state, torch.set_rng_state),
+    torch: ("manual_seed", torch.get_rng_state, _set_torch_state),
 }
 
 
