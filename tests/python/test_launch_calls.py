@@ -205,6 +205,11 @@ class Calls(unittest.TestCase):
 
         self.assertEqual(returned(body, nodes=2)[1], (2, [1, 2, 9]))
 
+    def test_a_backend_that_the_program_constructs_itself_is_rejected(self):
+        for name in filter(vars(dist).get, ("ProcessGroupGloo", "ProcessGroupNCCL")):
+            with self.subTest(name), self.assertRaisesRegex(consim.LaunchError, f"consim doesn't simulate a {name}"):
+                returned(lambda rank, name=name: getattr(dist, name)(None, 0, 1), nodes=1)  # no store, so no socket
+
     def test_synchronize_waits_for_the_messages_of_nccl_only(self):
         def body(rank):
             found = []

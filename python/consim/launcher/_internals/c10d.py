@@ -6,7 +6,7 @@ import importlib
 import inspect
 from collections.abc import Callable
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, NoReturn
 
 import torch
 import torch.distributed as dist
@@ -80,6 +80,21 @@ def check_backend(backend: str) -> None:
     known = [name for name in dist.Backend.backend_list if name not in ("fake", _BACKEND)]  # type: ignore[attr-defined]
     if any(one.rpartition(":")[2] not in known for one in backend.lower().split(",")):
         raise ValueError(f"consim launch doesn't simulate the backend {backend}; expected gloo, nccl, mpi or ucc")
+
+
+def reject_real_backends() -> None:
+    """A backend that a program constructs itself would communicate through the host, unseen and in no simulated time."""
+
+    def reject(backend: Any, *args: Any, **kwargs: Any) -> NoReturn:
+        raise NotImplementedError(
+            f"consim doesn't simulate a {type(backend).__name__} that the program constructs itself; use "
+            "init_process_group and new_group"
+        )
+
+    classes: Any = torch._C._distributed_c10d  # type: ignore[attr-defined]
+    for name, one in vars(classes).items():
+        if name.startswith("ProcessGroup") and isinstance(one, type) and issubclass(one, classes.Backend):
+            one.__init__ = reject  # type: ignore[misc]
 
 
 def name_backend(group: Any, backend: str) -> None:

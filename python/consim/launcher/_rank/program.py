@@ -106,6 +106,7 @@ class Program:
         wrap_everywhere(dist, "init_process_group", self._init_process_group)
         if hasattr(dist, "shrink_group"):
             wrap_everywhere(dist, "shrink_group", _reject_shrinking)
+        c10d.reject_real_backends()
         compiled.install(self.meter)
         wrap(torch.autocast, "__enter__", self._autocast)
         if self._unwritten:
