@@ -63,6 +63,8 @@ class Counter(operators.Counter):
 
     def count(self, name: str, inputs: list[Tensor], outputs: list[Tensor], adjust: Adjust | None) -> None:
         with self._observing(name):
+            if _is_on_meta(next(iter(outputs), None)):
+                return
             for tensor in inputs + outputs:
                 self._fusion.read(tensor)
             call = self._call(name, inputs, outputs)
@@ -100,6 +102,8 @@ class Counter(operators.Counter):
             self._meter.wait_for_value()
 
     def _charge(self, function: Any, args: Any, kwargs: Any, result: Any) -> None:
+        if _is_on_meta(result if isinstance(result, Tensor) else next(tensors_in((result, *args)), None)):
+            return
         COMPILED.follow_recomputation()
         if function in _BUCKET_COPIES and training.is_moving_gradients():
             for tensor in tensors_in(args):
@@ -176,6 +180,10 @@ class Counter(operators.Counter):
     def _run_fused(self, operator: Any, *args: Any, **kwargs: Any) -> Any:
         if operator.name() == "aten::rms_norm" and COMPILED.is_active():  # its parts fuse with their neighbors
             return compat.decompose(operator, *args, **kwargs)
+        with dispatcher.without_function_modes():
+            is_free = _is_on_meta(next(tensors_in(args), None))
+        if is_free:
+            return compat.decompose(operator, *args, **kwargs)
         return super()._run_fused(operator, *args, **kwargs)
 
     def _saved(self, tensors: list[Tensor]) -> list[Any]:
@@ -192,6 +200,11 @@ class Counter(operators.Counter):
     def _begin_backward(self, backward: Call, saved: list[Any], gradient: Tensor | None) -> None:
         self._read(backward.name, [gradient])
         super()._begin_backward(backward, saved, gradient)
+
+
+def _is_on_meta(tensor: Tensor | None) -> bool:
+    """The meta device runs no kernels. Programs use it to build a model, or to count its FLOPs."""
+    return tensor is not None and tensor.is_meta
 
 
 @functools.cache

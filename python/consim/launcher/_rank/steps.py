@@ -32,7 +32,7 @@ from consim.launcher._rank.turns import Thread
 from consim.launcher.callers import place
 
 RESERVED_NAMES = ("step", "simulated_time", "bytes_sent")
-_ON_META = "tensors on the meta device take no device memory and ignore autocast; call to_empty first"
+_ON_META = "backward passes on the meta device take no time and belong to no step; call to_empty first"
 
 
 class Steps:
@@ -46,7 +46,7 @@ class Steps:
         self.notes: dict[str, None] = {}  # of threads that can't send them
         self._done = 0
         self._trainer: Thread | None = None
-        self._uses_optimizer = self._has_inferred = self._awaits_forward = False
+        self._uses_optimizer = self._has_inferred = self._awaits_forward = self._has_run_on_meta = False
         self._backward_depth = self._optimizer_depth = 0
         self._forward_hook: Any = None
         self._sleeps: set[str] = set()  # the places at which earlier steps have slept after their update
@@ -92,6 +92,10 @@ class Steps:
         return self._backward(original, outputs, inputs, *args, **kwargs)
 
     def _backward(self, original: Callable[..., Any], tensors: Any, *args: Any, **kwargs: Any) -> Any:
+        roots = tensors if isinstance(tensors, (list, tuple)) else [tensors]
+        if any(isinstance(one, Tensor) and one.is_meta for one in roots):  # such as a pass that counts FLOPs
+            self._has_run_on_meta = True
+            return original(tensors, *args, **kwargs)
         if not self._is_observing():
             self._take_over()
         if self._backward_depth or not self._is_observing() or training.is_preparing_pipeline():
@@ -101,7 +105,7 @@ class Steps:
         self._rank.turns.offer()
         self._end_if_updated()
         self._measure_ended()
-        leaves = self._before_backward(tensors if isinstance(tensors, (list, tuple)) else [tensors])
+        leaves = self._before_backward(roots)
         self._backward_depth += 1
         try:
             with self._rank.meter.backward(leaves):
@@ -129,8 +133,6 @@ class Steps:
             self._leaves.update({id(leaf): leaf for leaf in leaves})
             self._proxy.on_backward(leaves)
             self._host_clock.on_backward()
-            if leaves and leaves[0].is_meta:
-                self._rank.note(_ON_META)
         if self._done == 0:
             if not self._losses.passes:
                 self._rank.tell("backward")
@@ -306,6 +308,8 @@ class Steps:
             self._rank.note("no consim.end_step followed the last backward passes, so they belong to no step")
         elif self._losses.passes:
             self._rank.note("the last backward passes led to no update of the parameters, so they belong to no step")
+        elif self._has_run_on_meta and not self._done:
+            self._rank.note(_ON_META)
         self.is_active = False
 
 
