@@ -1,11 +1,13 @@
 """What a launched program and PyTorch's own code find in `torch.cuda`, on a host without a GPU."""
 
 import contextlib
+import copy
 import ctypes
 import functools
 import importlib.util
 import inspect
 import io
+import pickle
 import subprocess
 import unittest
 import warnings
@@ -14,7 +16,7 @@ import placements
 import torch
 import torch.distributed as dist
 from environment import launches
-from launching import launch, returned
+from launching import launch, returned, train
 from torch import nn
 
 import consim
@@ -220,9 +222,23 @@ class Generators(unittest.TestCase):
 
         self.assertEqual(returned(body, nodes=1), [[True, True]])
 
+    def test_copies_of_a_generator_continue_its_sequence(self):
+        def body(rank):
+            found = []
+            for device in ("cpu", "cuda:0"):
+                torch.rand(3, device=device, generator=(first := torch.Generator(device).manual_seed(1)))
+                copies = first.clone_state(), copy.deepcopy(first), pickle.loads(pickle.dumps(first))
+                draws = {torch.rand([], device=device, generator=one).item() for one in (first, *copies)}
+                found.append((len(draws), {str(one.device) for one in copies[:2]}))
+            return found
+
+        self.assertEqual(returned(body, nodes=1), [[(1, {"cpu"}), (1, {"cuda:0"})]])
+
     def test_every_operator_that_pytorch_tags_as_random_is_known(self):
         names = [one.removeprefix("aten::") for one in torch._C._dispatch_get_all_op_names() if "aten::" in one]
-        operators = [getattr(getattr(torch.ops.aten, a), b or "default") for a, _, b in (n.partition(".") for n in names)]
+        operators = [
+            getattr(getattr(torch.ops.aten, a), b or "default") for a, _, b in (n.partition(".") for n in names)
+        ]
         random = [one for one in operators if torch.Tag.nondeterministic_seeded in one.tags]
         self.assertGreater(len(random), 100)
         self.assertEqual([one for one in random if not generators.may_draw(one.overloadpacket)], [])
@@ -272,12 +288,25 @@ class Tensors(unittest.TestCase):
             packed = rnn.pack_padded_sequence(x[..., None], [2, 3], enforce_sorted=False)
             padded, lengths = rnn.pad_packed_sequence(nn.LSTM(1, 1).cuda()(packed)[0])
             tensors = [lazy(x), lazy[1].running_mean, packed.data, padded, packed.batch_sizes, lengths]
-            tensors.append(torch.export.export(lazy[0], (x,)).module()(x))
+            tensors += [torch.export.export(lazy[0], (x,), strict=one).module()(x) for one in (False, True)]
             return [one.is_cuda for one in tensors], torch.Generator().manual_seed(7)
 
         places, generator = returned(body, nodes=1, cluster={})[0]
-        self.assertEqual(places, [True, True, True, True, False, False, True])
+        self.assertEqual(places, [True, True, True, True, False, False, True, True])
         self.assertEqual(generator.initial_seed(), 7)
+
+    def test_a_pass_on_the_meta_device_changes_neither_time_nor_steps(self):
+        def body(rank, has_dry_run, steps=2):
+            for _ in range(has_dry_run):
+                layer = nn.TransformerEncoderLayer(512, 8, device="meta")
+                layer(torch.ones(64, 8, 512, device="meta")).sum().backward()
+            train(nn.parallel.DistributedDataParallel(nn.Linear(4, 2).cuda()), steps)
+
+        for cluster in ({}, {"step_time": "1 ms"}):
+            plain, dry = (launch(functools.partial(body, has_dry_run=one), 2, cluster) for one in (False, True))
+            self.assertTrue(plain.steps.equals(dry.steps))
+            self.assertEqual(plain.notes, dry.notes)
+        self.assertIn("on the meta device", str(launch(lambda rank: body(rank, True, 0), 1).notes))
 
     def test_a_checkpoint_on_the_host_is_no_device_memory(self):
         def body(rank):

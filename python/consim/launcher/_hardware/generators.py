@@ -15,10 +15,11 @@ from typing import Any
 
 import torch
 
-from consim.launcher._internals import gpu
+from consim.launcher._internals import driver, gpu
 
 CpuGenerator: Any = torch.Generator
 _OTHER_SEQUENCE = 0x5BD1E995  # a GPU and a CPU with the same seed draw unrelated numbers
+_USE_STATE = "use get_state and set_state"
 # The names of PyTorch's functions that may draw. TorchScript's are all named `__call__`.
 _RANDOM = re.compile(
     "rand|normal(?!iz)|uniform|bernoulli|nomial|poisson|exponential|geometric|cauchy|standard_gamma|dirichlet|gumbel"
@@ -45,6 +46,19 @@ class Generator(CpuGenerator):
 
     def seed(self) -> int:
         return int(super().seed()) ^ _OTHER_SEQUENCE
+
+    def clone_state(self) -> Generator:
+        copy = Generator()
+        copy.index = self.index
+        copy.set_state(self.get_state())
+        return copy
+
+    def __deepcopy__(self, memo: Any = None) -> Generator:
+        return self.clone_state()
+
+    __copy__ = __deepcopy__
+    get_offset = set_offset = driver.rejection("the offset of CUDA's generator", _USE_STATE)
+    graphsafe_get_state = graphsafe_set_state = driver.rejection("the generators of CUDA graphs", _USE_STATE)
 
 
 def may_draw(function: Any) -> bool:

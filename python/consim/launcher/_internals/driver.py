@@ -111,7 +111,7 @@ def simulate(driver: Driver, notes: dict[str, None]) -> None:
             feature = next((one for part, one in _FEATURES.items() if part in name.lower()), None)
             substitute_everywhere(_C, name, rejection(*feature or (f"torch._C.{name}", _REMOVE)))
     for name, function in simulated.items():
-        substitute_everywhere(_C, name, function)
+        substitute_everywhere(_C, name, _distinct(function))
     for path, feature in _CLASSES.items():
         with contextlib.suppress(AttributeError):  # in an older version
             operator.attrgetter(path)(torch).__new__ = staticmethod(rejection(*feature))
@@ -121,6 +121,11 @@ def simulate(driver: Driver, notes: dict[str, None]) -> None:
 
 def _constant(value: Any) -> Callable[..., Any]:
     return lambda *args, **kwargs: value
+
+
+def _distinct(function: Callable[..., Any]) -> Callable[..., Any]:
+    """PyTorch's compiler tells the entry points apart by their identity."""
+    return lambda *args, **kwargs: function(*args, **kwargs)
 
 
 def _devices_and_streams(driver: Driver) -> dict[str, Any]:
@@ -187,7 +192,7 @@ def _replace_runtime() -> None:
     runtime.cudaError, runtime.cudaMemGetInfo = errors, _cuda.mem_get_info
     runtime.cudaGetErrorString = getattr(_cuda._cudart, "cudaGetErrorString", str)
     vars(_cuda).update(_cudart=runtime, _is_in_bad_fork=_C._cuda_isInBadFork)
-    vars(_cuda).update(_exchange_device=_C._cuda_exchangeDevice, _maybe_exchange_device=_C._cuda_exchangeDevice)
+    vars(_cuda).update(_exchange_device=_C._cuda_exchangeDevice, _maybe_exchange_device=_C._cuda_maybeExchangeDevice)
     vars(_cuda.graphs)["_cuda_isCurrentStreamCapturing"] = _C._cuda_isCurrentStreamCapturing
     marks = ("rangePushA", "rangePop", "rangeStartA", "rangeEnd", "markA", "deviceRangeStart", "deviceRangeEnd")
     vars(_cuda.nvtx)["_nvtx"] = SimpleNamespace(**dict.fromkeys(marks, _constant(0)))
@@ -195,7 +200,10 @@ def _replace_runtime() -> None:
     substitute_everywhere(_cuda, "_lazy_call", lambda callable, **kwargs: callable())
     vars(_cuda).update(_queued_calls=[], _lazy_seed_tracker=type(_cuda._lazy_seed_tracker)())
     for name, feature in _FUNCTIONS.items():
-        substitute_everywhere(_cuda, name, rejection(*feature))
+        if isinstance(original := getattr(_cuda, name, None), type):  # PyTorch's compiler reads its attributes
+            original.__new__ = staticmethod(rejection(*feature))  # type: ignore[assignment,method-assign]
+        else:
+            substitute_everywhere(_cuda, name, rejection(*feature))
 
 
 def _reject_other_libraries(notes: dict[str, None]) -> None:
