@@ -1,4 +1,4 @@
-"""The paths that PyTorch's own code takes only on a GPU. Each trains one step, and must equal SGD on the global batch."""
+"""The paths that PyTorch's own code takes only on a GPU. A step of each must equal SGD on the global batch."""
 
 import contextlib
 import functools

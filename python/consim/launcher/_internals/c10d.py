@@ -83,7 +83,7 @@ def check_backend(backend: str) -> None:
 
 
 def reject_real_backends() -> None:
-    """A backend that a program constructs itself would communicate through the host, unseen and in no simulated time."""
+    """A backend that a program constructs itself would communicate through the host, in no simulated time."""
 
     def reject(backend: Any, *args: Any, **kwargs: Any) -> NoReturn:
         raise NotImplementedError(
