@@ -224,6 +224,7 @@ class Threads(unittest.TestCase):
         result = launch(body, nodes=2)
         self.assertEqual(result.summary["return_values"], [True, True])
         self.assertEqual(list(result.steps.consensus_distance[:3]), [0] * 3)
+        self.assertNotIn("threading.py", notes(result))
         self.assertIn(".metadata", os.listdir(os.path.join(folder, "at exit")))
 
     def test_the_computation_of_a_thread_is_counted_or_noted(self):
@@ -251,6 +252,25 @@ class Threads(unittest.TestCase):
 
         direct, threaded = launch(body, nodes=2), launch(lambda rank: started(body, rank).join(), nodes=2)
         self.assertTrue(threaded.steps.equals(direct.steps))
+
+    def test_a_free_thread_that_waits_for_a_stream_does_not_hold_up_the_rank(self):
+        def body(rank, wait):
+            x = torch.ones(1024, 1024, device="cuda")
+            x @ x
+            library("from threading import Thread\ndef run(f): (t := Thread(target=f)).start(); t.join()")["run"](wait)
+            [x[0, 0] + 1 for _ in range(20)]  # the host enqueues these during the product
+            return time.perf_counter()
+
+        waits = bool, lambda: torch.cuda.current_stream().synchronize()
+        self.assertEqual(*(returned(lambda rank, f=f: body(rank, f), nodes=1, cluster=COUNTED) for f in waits))
+
+    def test_a_process_of_a_rank_cannot_communicate(self):
+        def body(rank):
+            with concurrent.futures.ProcessPoolExecutor(1) as pool:
+                pool.submit(dist.init_process_group, "gloo").result()
+
+        with self.assertRaisesRegex(consim.LaunchError, "in a process that a rank has started"):
+            launch(body, nodes=1, cluster=COUNTED)
 
     def test_threads_take_over_the_training_between_steps(self):
         def body(rank, run):

@@ -39,6 +39,9 @@ class StandInGpu(unittest.TestCase):
     def test_pytorch_finds_the_same_machine_and_tensors_as_without_a_gpu(self):
         self.check("tensors_are_where_they_are_without_the_gpu", "hybrid_shard_spans_the_simulated_server")
 
+    def test_threads_take_turns_with_the_thread_of_autograd(self):
+        self.check("a_hook_hands_its_gradients_to_a_thread")
+
     def test_a_function_may_bring_and_return_cuda_tensors(self):
         self.check("launch_after_cuda_was_used")
 

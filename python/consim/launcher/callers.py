@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+import threading
 from collections.abc import Callable, Mapping
 from types import BuiltinFunctionType, FrameType, FunctionType
 from typing import Any
@@ -13,6 +14,7 @@ from consim._fingerprint.installed import is_installed, is_library_file
 Globals = list[dict[str, Any]]
 
 own_packages = {"__main__"}  # the launched code, even if it is installed
+of_thread = threading.local()  # its `start` is the place at which the program has started the thread
 _REPLACEABLE = (FunctionType, BuiltinFunctionType, type)
 _imports: dict[int, list[tuple[dict[str, Any], str]]] = {}  # by the id of a function of PyTorch: its globals and names
 
@@ -57,10 +59,12 @@ def _is_own(file: str | None, package: str) -> bool:
 
 
 def place() -> str:
-    """Returns the line of the user's code that is running."""
+    """Returns the line of the user's code that is running, or else the one that has started this thread."""
     frame = sys._getframe(1)
     while frame.f_back is not None and not is_own(frame):
         frame = frame.f_back
+    if frame.f_back is None and hasattr(of_thread, "start"):
+        return str(of_thread.start)
     return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
 
 

@@ -4,14 +4,16 @@ import contextlib
 import functools
 import multiprocessing
 import os
+import queue
 import sys
 import tempfile
+import threading
 import time
 import warnings
 from concurrent.futures import ProcessPoolExecutor
 
-import sitecustomize as stand_in
 import placements
+import sitecustomize as stand_in
 import torch
 import torch.distributed as dist
 from torch import nn
@@ -93,7 +95,8 @@ def ranks_share_the_gpu_and_events_are_simulated():
 
 
 def tensors_are_where_they_are_without_the_gpu():
-    assert (wrong := returned(placements.misplaced, {"topology": {"nodes": 1}}, args=[placements.ON_GPU])) == [[]], wrong
+    wrong = returned(placements.misplaced, {"topology": {"nodes": 1}}, args=[placements.ON_GPU])
+    assert wrong == [[]], wrong
 
 
 def hybrid_shard_spans_the_simulated_server():
@@ -107,6 +110,25 @@ def hybrid_shard_spans_the_simulated_server():
         return model.module.weight.grad.tolist()
 
     assert returned(main) == [[1, 1], [1, 1]]  # each holds a row of the mean gradient
+
+
+def a_hook_hands_its_gradients_to_a_thread():
+    def main():
+        def serve():
+            while True:
+                dist.all_reduce(gradients.get())
+                gradients.task_done()
+
+        dist.init_process_group("nccl")
+        weight, gradients = torch.ones(2, device="cuda", requires_grad=True), queue.Queue()
+        threading.Thread(target=serve, daemon=True).start()
+        weight.register_post_accumulate_grad_hook(lambda one: gradients.put(one.grad))  # runs in autograd's thread
+        for _ in range(2):
+            (weight * dist.get_rank()).sum().backward()
+            gradients.join()
+        return weight.grad.tolist()
+
+    assert returned(main) == [[3, 3], [3, 3]]
 
 
 def under_autocast():

@@ -39,13 +39,17 @@ class Streams:
     """A stream is known by its `stream_id`, which is 0 for the default stream.
 
     Attributes:
-        meter: The rank's `Meter`, once it has joined.
+        meter_of_thread: Returns the rank's `Meter` once it has joined, but None to a thread that runs freely.
     """
 
     def __init__(self) -> None:
-        self.meter: Any = None
+        self.meter_of_thread: Callable[[], Any] = lambda: None
         self._current: Callable[[], Any] = lambda: None
         self._progress: dict[int, Progress] = {}
+
+    @property
+    def meter(self) -> Any:
+        return self.meter_of_thread()
 
     def install(self, stream: type, event: type, current: Callable[[], Any]) -> None:
         """Observes these classes. As in PyTorch, streams must wait for each other through events."""
@@ -54,8 +58,8 @@ class Streams:
         wrap(event, "wait", self._wait)
         wrap(event, "synchronize", lambda original, one: self._block(original, one, getattr(one, "progress", None)))
         wrap(stream, "synchronize", lambda original, one: self._block(original, one, self._progress_of(one)))
-        wrap(event, "query", lambda original, one: _is_reached(getattr(one, "progress", None)) and original(one))
-        wrap(stream, "query", lambda original, one: _is_reached(self._progress_of(one)) and original(one))
+        wrap(event, "query", lambda original, one: self._is_reached(getattr(one, "progress", None)) and original(one))
+        wrap(stream, "query", lambda original, one: self._is_reached(self._progress_of(one)) and original(one))
 
     def lead(self) -> float:
         """Returns how many seconds before the end of the rank's computation the current stream is free."""
@@ -108,11 +112,10 @@ class Streams:
             charge(progress)
             self.meter.synchronize(progress.time)
 
+    def _is_reached(self, progress: Progress | None) -> bool:
+        return not (self.meter and progress) or all(work.has_ended() for work in progress.requests)
+
 
 def charge(progress: Progress | None) -> None:
     for work in progress.requests if progress else ():
         work.charge()
-
-
-def _is_reached(progress: Progress | None) -> bool:
-    return progress is None or all(work.has_ended() for work in progress.requests)

@@ -167,7 +167,7 @@ class Program:
                 self._clock.publish_end(rank)
             with rank.meter.paused():
                 rank.tell("exit", ending.pickled(returned))
-            self._rank = self._clock.rank = self._machine.streams.meter = None
+            self._rank = self._clock.rank = None
 
     def _fail(self, error: BaseException) -> NoReturn:
         if self._is_spawned and isinstance(error, SystemExit) and error.__context__:  # mp.spawn has caught it
@@ -203,6 +203,11 @@ class Program:
             raise ValueError(f"init_process_group has rank {number} of {size}, but topology.nodes is {self._size}")
         if number != self._number and (self._rank or not self._is_spawned):
             raise ValueError(f"init_process_group has rank {number}, but RANK is {self._number}")
+        if self._rank is None and self._has_joined:
+            raise NotImplementedError(
+                "consim doesn't simulate init_process_group in a process that a rank has started; communicate in a "
+                "thread, as async_save does by default"
+            )
         if self._rank is None:
             self._join(number)
         original("gloo", store=dist.FileStore(os.path.join(self._folder, "store"), -1), rank=number, world_size=size)
@@ -214,7 +219,8 @@ class Program:
         rank = Rank(number, self._folder, meter, machine.streams, self._turns, settings["timing_only"])
         self._threads.count_like_this_thread()
         rank.ask("join", number, self._is_spawned)
-        self._number, self._rank, self._clock.rank, machine.streams.meter = number, rank, rank, meter
+        self._number, self._rank, self._clock.rank = number, rank, rank
+        machine.streams.meter_of_thread = lambda: meter if self._rank and self._turns.current() else None
         if self._uses_autocast:
             meter.use_autocast()
         machine.place(number)
@@ -229,7 +235,7 @@ class Program:
         self._threads.after_fork()
         if self._rank:  # a helper of a rank, such as a worker of a DataLoader
             self._rank.connection.close()
-            self._rank = self._clock.rank = self._machine.streams.meter = None
+            self._rank = self._clock.rank = None
             self._steps.is_active = False
             dispatcher.leave_modes()
 

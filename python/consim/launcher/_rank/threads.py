@@ -24,7 +24,7 @@ from consim._torch import compat
 from consim.launcher._internals import dispatcher
 from consim.launcher._internals.patching import wrap
 from consim.launcher._rank.turns import Thread, Turns
-from consim.launcher.callers import Globals, constructor, is_own, place, substitute
+from consim.launcher.callers import Globals, constructor, is_own, of_thread, place, substitute
 
 _PASSED_OVER = {"threading", "queue", "concurrent.futures.thread", "concurrent.futures._base"}
 _CALLS = (
@@ -175,6 +175,7 @@ class Threads:
 
     def _run(self, run: Callable[[], None], real: threading.Thread, thread: Thread | None, where: str) -> None:
         del real.run  # which refers to the thread
+        of_thread.start = where
         if thread and self._skipping:
             dispatcher.enter_modes([self._skipping])
         if self._modes and not (thread and thread.is_bound):
@@ -187,7 +188,7 @@ class Threads:
 
     def _on_bind(self, thread: Thread) -> None:
         dispatcher.enter_modes(self._modes)
-        if thread.has_computed:
+        if thread.has_computed and not thread.creator.startswith("torch."):  # `async_save` computes on the host
             self.notes[
                 f"the operators that a thread ran before its first communication ({place()}) aren't counted; later "
                 "threads with the same code are counted from their start"

@@ -126,7 +126,8 @@ class Turns:
         """Returns the calling thread if it has the turn. On a GPU, autograd's own thread stands in for its caller."""
         thread = getattr(self._local, "thread", None)
         if thread is None and training.is_in_backward():
-            return self._holder if isinstance(threading.current_thread(), threading._DummyThread) else None
+            known = vars(threading)["_active"].get(threading.get_ident())  # `current_thread` may use a lock
+            return self._holder if known is None or isinstance(known, threading._DummyThread) else None
         return thread if thread is self._holder else None
 
     def sharing(self) -> Thread | None:
