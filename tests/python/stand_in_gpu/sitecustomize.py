@@ -20,9 +20,9 @@ aten, cpu = torch.ops.aten, torch.device("cpu")
 def alias(x):
     memory = x.untyped_storage()
     if x.numel() == 0:
-        return torch.empty(x.shape, dtype=x.dtype)
+        return torch.empty(x.shape, dtype=x.dtype, device=cpu)
     memory = torch._C._construct_storage_from_data_pointer(memory.data_ptr(), cpu, memory.nbytes())
-    return torch.empty(0, dtype=x.dtype).set_(memory, x.storage_offset(), x.shape, x.stride())
+    return torch.empty(0, dtype=x.dtype, device=cpu).set_(memory, x.storage_offset(), x.shape, x.stride())
 
 
 def attention(q, k, v, bias, causal, scale):
