@@ -6,7 +6,8 @@ thread that can continue, in the order of their start. If none can, simulated ti
 
 A thread is *bound* to the rank once it has communicated. Until then it has no effect on the simulation, and it may be
 *freed* to run on its own, which is necessary if it blocks where this module can't see it, as on a socket. Only that
-decision depends on the host's timing. It can't change a result, since a free thread that communicates ends the run.
+decision (watch.py) depends on the host's timing. It can't change the order of messages, since a free thread that
+communicates ends the run.
 """
 
 from __future__ import annotations
