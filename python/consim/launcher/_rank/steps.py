@@ -117,8 +117,8 @@ class Steps:
 
     def _take_over(self) -> None:
         """Gives the steps to the calling thread, unless another one is between a backward pass and its update."""
-        thread = self._rank.turns.current()
-        if thread and not self._backward_depth and (self._updated or not self._losses.passes):
+        thread, is_busy = self._rank.turns.current(), self._backward_depth or self._optimizer_depth
+        if thread and not is_busy and (not self._losses.passes or self._is_updated()):
             self._trainer = thread
         elif self.is_active and not training.is_in_backward():
             cause = "runs during another thread's step" if thread else "doesn't take turns"
