@@ -189,6 +189,9 @@ class Driver(unittest.TestCase):
         if importlib.util.find_spec("triton"):
             self.assertEqual(answers()["triton"], "Triton kernels")
 
+    def test_a_rejection_that_the_program_catches_becomes_a_note(self):
+        self.assertRegex(answers()["notes"], "continued after this error.*consim doesn't simulate CUDA graphs")
+
     def test_random_states_are_restored_and_seeds_take_effect_once(self):
         self.assertEqual(answers()["repeated_draws"], [True, True])
         draws, was_initialized = answers()["seeded_draws"]

@@ -11,6 +11,7 @@ from typing import Any, NoReturn
 import torch
 import torch.distributed as dist
 
+from consim.launcher._internals.driver import refusal
 from consim.launcher._internals.patching import wrap
 
 _BACKEND = "simulated"  # replaces all others
@@ -86,7 +87,7 @@ def reject_real_backends() -> None:
     """A backend that a program constructs itself would communicate through the host, in no simulated time."""
 
     def reject(backend: Any, *args: Any, **kwargs: Any) -> NoReturn:
-        raise NotImplementedError(
+        raise refusal(
             f"consim doesn't simulate a {type(backend).__name__} that the program constructs itself; use "
             "init_process_group and new_group"
         )

@@ -75,6 +75,8 @@ _FUNCTIONS = {  # of torch.cuda
 }
 _LIBRARIES = {"libnvidia-ml": _NVML, "libcuda": ("direct calls of the CUDA driver", "use torch.cuda")}
 
+caught: dict[str, None] = {}  # the notes of `refusal`
+
 
 class Driver(Protocol):
     synchronize: Callable[[], None]
@@ -92,9 +94,15 @@ def message(what: str, remedy: str) -> str:
     return f"consim doesn't simulate {what}; {remedy}, or launch on a host with a GPU"
 
 
+def refusal(text: str) -> NotImplementedError:
+    """Returns the error to raise. If the program catches it, the run ends with a note."""
+    caught[f"the program continued after this error, so it may not act as on a real cluster: {text}"] = None
+    return NotImplementedError(text)
+
+
 def rejection(what: str, remedy: str) -> Callable[..., NoReturn]:
     def reject(*args: Any, **kwargs: Any) -> NoReturn:
-        raise NotImplementedError(message(what, remedy))
+        raise refusal(message(what, remedy))
 
     return reject
 

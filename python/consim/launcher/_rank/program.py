@@ -30,7 +30,7 @@ from consim import _engine
 from consim._cost import unwritten
 from consim.launcher import context, wire
 from consim.launcher._hardware.machine import Machine
-from consim.launcher._internals import c10d, dispatcher, training
+from consim.launcher._internals import c10d, dispatcher, driver, training
 from consim.launcher._internals.patching import wrap, wrap_everywhere
 from consim.launcher._rank import compiled, ending, futures, measured
 from consim.launcher._rank.backend import Member, SimulatedGroup
@@ -156,6 +156,7 @@ class Program:
                 *self._notes,
                 *rank.meter.notes(),
                 *self._machine.notes,
+                *driver.caught,
                 *self._steps.notes,
                 *self._threads.notes,
                 *self._clock.notes,
