@@ -1,6 +1,7 @@
 """Communication from several threads of a rank: against the same calls in one thread, and against closed forms."""
 
 import concurrent.futures
+import multiprocessing
 import os
 import queue
 import select
@@ -432,6 +433,15 @@ class Threads(unittest.TestCase):
             for message, body in cases.items():
                 with self.subTest(message), self.assertRaisesRegex(consim.LaunchError, message):
                     launch(body, nodes=2)
+
+    def test_a_child_process_that_communicates_ends_the_run(self):
+        def body(rank, call):
+            multiprocessing.Process(target=call, daemon=True).start()
+            multiprocessing.Event().wait()
+
+        for call in (dist.barrier, lambda: dist.init_process_group("mpi")):
+            with self.subTest(call), self.assertRaisesRegex(consim.LaunchError, "child process of rank 0"):
+                launch(lambda rank, call=call: body(rank, call), 1, {})
 
 
 if __name__ == "__main__":

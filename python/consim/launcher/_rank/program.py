@@ -37,7 +37,7 @@ from consim.launcher._rank.backend import Member, SimulatedGroup
 from consim.launcher._rank.clock import Clock
 from consim.launcher._rank.compute import CountedTime, GivenTime, Meter
 from consim.launcher._rank.proxy import Proxy
-from consim.launcher._rank.rank import Rank, fail
+from consim.launcher._rank.rank import Rank, fail, fail_in_child
 from consim.launcher._rank.seeds import Seeds
 from consim.launcher._rank.steps import Steps
 from consim.launcher._rank.threads import Threads
@@ -189,6 +189,8 @@ class Program:
         fail(connection, reason, "" if isinstance(error, SystemExit) else "".join(lines))
 
     def _init_process_group(self, original: Callable[..., None], *args: Any, **kwargs: Any) -> None:
+        if self._has_joined and self._rank is None:
+            fail_in_child(self._folder, self._number)
         given = inspect.signature(original).bind(*args, **kwargs).arguments
         backend = str(given.get("backend") or ("nccl" if self._machine.has_gpus else "gloo")).lower()
         c10d.check_backend(backend)

@@ -82,6 +82,8 @@ class Rank:
 
     def fail(self, reason: str) -> NoReturn:
         """Ends the run, from any thread."""
+        if self.connection.fileno() < 0:  # closed by a fork, whose threads take no turns
+            fail_in_child(self._folder, self.number)
         fail(wire.connect(self._folder), reason)
 
     def note(self, text: str) -> None:
@@ -199,6 +201,14 @@ def fail(connection: Any, reason: str, traceback: str = "") -> NoReturn:
         while True:
             wire.receive(connection)
     os._exit(1)
+
+
+def fail_in_child(folder: str, number: int) -> NoReturn:
+    """Ends the run. An exception would only end this process, for which its rank may then wait forever."""
+    fail(
+        wire.connect(folder),
+        f"consim doesn't simulate communication from a child process of rank {number} ({place()}); use a thread",
+    )
 
 
 class Work(c10d.Work):
