@@ -1,7 +1,8 @@
-"""Ways to obtain a tensor, by where CUDA puts it. stand_in_gpu/cases.py checks these lists against PyTorch's CUDA code."""
+"""Ways to obtain a tensor, by where CUDA puts it. stand_in_gpu/cases.py checks them against PyTorch's CUDA code."""
 
 import copy
 import io
+import pickle
 
 import numpy
 import torch
@@ -24,6 +25,7 @@ by_setting(torch.set_default_tensor_type, torch.cuda.FloatTensor, torch.FloatTen
 loaded("cuda"); loaded({"cpu": "cuda:0"}); loaded(lambda storage, location: storage.cuda()); torch.vmap(torch.sin)(gpu)
 torch.tensor([], device="cuda").set_(torch.UntypedStorage(4, device="cuda")); torch._foreach_add([gpu], 1)[0]
 gradient(gpu); in_hook(gpu); in_backward(gpu); saved(gpu); recomputed(gpu); in_bucket(gpu); state(gpu, "exp_avg")
+loaded(None, gpu); pickle.loads(pickle.dumps(gpu))
 sharded(); sharded().to_local(); (sharded() + 1).full_tensor()
 torch.jit.CompilationUnit("def f(x): return x + 1\\n").f(gpu); torch.func.grad(torch.sum)(gpu)
 """
@@ -33,8 +35,9 @@ host; host + 1; early; early.exp(); torch.zeros(3); torch.Tensor(2); torch.from_
 gpu.cpu(); gpu.cpu() + 1; gpu.to("cpu"); gpu.to(host); gpu.type_as(host); gpu.type(torch.FloatTensor); host.pin_memory()
 host.clone().copy_(gpu); torch.zeros_like(gpu, device="cpu"); torch.as_tensor(gpu, device="cpu"); loaded("cpu")
 loaded(None); nn.Linear(2, 2).cuda().cpu().weight; next(iter(DataLoader(host, pin_memory=True))); state(gpu, "step")
-by_default(lambda: torch.ones(1, device="cpu")); torch.cuda.get_rng_state(); host.view_as(gpu); sharded().to_local().cpu()
-gradient(host); in_hook(host); in_backward(host); saved(host); recomputed(host)
+by_default(lambda: torch.ones(1, device="cpu")); torch.cuda.get_rng_state(); host.view_as(gpu)
+loaded("cpu", gpu); loaded({"cuda:0": "cpu"}, gpu); loaded(lambda storage, location: storage, gpu)
+gradient(host); in_hook(host); in_backward(host); saved(host); recomputed(host); sharded().to_local().cpu()
 """
 
 
@@ -50,8 +53,8 @@ def by_setting(change, on_gpu, on_host):
     return x
 
 
-def loaded(map_location):
-    torch.save(torch.ones(2), file := io.BytesIO())
+def loaded(map_location, x=None):
+    torch.save(torch.ones(2) if x is None else x, file := io.BytesIO())
     return torch.load(io.BytesIO(file.getvalue()), map_location)
 
 
@@ -120,7 +123,8 @@ def sharded():
 def misplaced(on_gpu=ON_GPU + BEYOND_STAND_IN):
     """Returns the expressions whose tensors report the wrong place. It runs as the only rank."""
     dist.init_process_group("nccl")
-    names = {**globals(), "copy": copy, "early": torch.ones(2), "array": numpy.ones(2)}
+    names = {**globals(), "copy": copy, "pickle": pickle, "DataLoader": DataLoader}
+    names |= {"early": torch.ones(2), "array": numpy.ones(2)}
     names.update(gpu=torch.ones(2, 2, device="cuda"), host=torch.ones(2, 2))
     wrong = []
     for text, expected in ((on_gpu, ("cuda:0", True, False, 0, True)), (ON_HOST, ("cpu", False, True, -1, False))):

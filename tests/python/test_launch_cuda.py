@@ -271,6 +271,18 @@ class Tensors(unittest.TestCase):
                 result = consim.launch(placements.misplaced, {"topology": {"nodes": 1}, "cluster": cluster})
                 self.assertEqual(result.summary["return_values"], [[]])
 
+    def test_a_checkpoint_returns_to_the_gpu_in_a_rank_and_loads_on_the_host_afterward(self):
+        def body(rank):
+            torch.cuda.set_device(rank)
+            torch.save(nn.Linear(2, 2).cuda(), model := io.BytesIO())
+            nn.parallel.DistributedDataParallel(torch.load(io.BytesIO(model.getvalue()), weights_only=False), [rank])
+            dist.all_gather_object(gathered := [None] * 2, [torch.ones(1), torch.ones(1).cuda()])
+            assert [one.is_cuda for one in gathered[1 - rank]] == [False, True]
+            torch.save(torch.arange(3.0, device="cuda"), file := io.BytesIO())
+            return file.getvalue()
+
+        self.assertEqual(torch.load(io.BytesIO(returned(body, nodes=2)[1])).tolist(), [0, 1, 2])
+
     def test_they_have_the_index_of_their_gpu_and_a_move_copies_them(self):
         def body(rank):
             mesh = dist.init_device_mesh("cuda", [2])  # which selects the rank's GPU

@@ -268,6 +268,7 @@ class OnCpu(Devices):
         gpu.surround_callbacks(self._callback)
         gpu.place_outside_of_modes(self._in_place)
         gpu.trace_on_cpu()
+        gpu.mark_saved_storages(placement.is_storage_on_gpu, lambda: f"cuda:{self.current}")
         for compiled in (torch.ScriptFunction, torch.ScriptMethod):
             wrap(compiled, "__call__", lambda call, *a, **k: self._run(call, a, k) if self.uses_cuda else call(*a, **k))
 

@@ -1,7 +1,7 @@
 """Remembers which tensors are on a simulated GPU, although the CPU holds them all.
 
 The place belongs to a tensor's storage, so views and `.data` share it. It is the index of a GPU, or `HOST`. A storage
-gets its place from the call that makes it (devices.py). Those that appear unseen, as from NumPy or from a file, are
+gets its place from the call that makes it (devices.py). Those that appear unseen, as from NumPy, are
 on the host, except for the gradients in a backward pass, which are where that pass has started.
 
 All functions need disabled function modes.
@@ -67,6 +67,10 @@ def put(tensor: Tensor, place: int) -> bool:
 
 def put_storage(storage: Any, place: int) -> None:
     setattr(storage, _PLACE, place)
+
+
+def is_storage_on_gpu(storage: Any) -> bool:
+    return getattr(storage, _PLACE, HOST) != HOST
 
 
 def inherit(result: Any, arguments: Iterable[Any], settles: bool) -> None:

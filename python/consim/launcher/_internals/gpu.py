@@ -67,6 +67,16 @@ def is_torchscript(file: Any) -> bool:
             opened.seek(start)
 
 
+def mark_saved_storages(is_on_gpu: Callable[[Any], bool], gpu: Callable[[], str]) -> None:
+    """Lets `torch.save` and `pickle` remember which storages were on a simulated GPU, for `torch.load` in a rank.
+
+    The location "cuda" wouldn't load on this host after the launch. So it is "cpu" in bytes, as Python 2 wrote it,
+    which PyTorch reads like the string.
+    """
+    wrap(torch.serialization, "location_tag", lambda tag, storage: b"cpu" if is_on_gpu(storage) else tag(storage))
+    wrap(torch.serialization, "_maybe_decode_ascii", lambda decode, text: gpu() if text == b"cpu" else decode(text))
+
+
 def is_plain(tensor: Tensor) -> bool:
     """Whether the tensor is no subclass that handles operators itself."""
     return type(tensor).__torch_dispatch__ is Tensor.__torch_dispatch__
