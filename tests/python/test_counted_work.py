@@ -21,6 +21,7 @@ from torch.utils.checkpoint import checkpoint
 
 import consim
 from consim import _engine
+from consim._cost.known_operators import is_limited_by_memory
 from consim._cost.operators import Counter
 
 Work = collections.namedtuple("Work", "flops bytes kernels products calls notes")
@@ -321,6 +322,10 @@ class Idioms(unittest.TestCase):
 
         step()  # as consim's trial step does
         self.assertIn("operator cond is unknown", count(self.mlp, step).notes[0])
+
+    def test_logical_operators_of_python_are_known(self):
+        for name in ("and", "or", "xor", "iand", "ior", "ixor"):
+            self.assertTrue(is_limited_by_memory(getattr(torch.ops.aten, f"__{name}__").Tensor), name)
 
     def test_an_unknown_operator_gets_one_note(self):
         library = torch.library.Library("consim_test", "DEF")

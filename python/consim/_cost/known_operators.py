@@ -10,13 +10,13 @@ from typing import Any
 
 # Without leading and trailing underscores, dimensions and suffixes: `_stem` makes "avg_pool" of "_avg_pool2d_backward".
 _POINTWISE = """
-    abs acos addcdiv addcmul addr asin atan atan2 bitwise_and bitwise_not bitwise_or bitwise_xor ceil celu clamp
+    abs acos addcdiv addcmul addr and asin atan atan2 bitwise_and bitwise_not bitwise_or bitwise_xor ceil celu clamp
     clamp_max clamp_min cos cosh elu eq erf erfc erfinv exp exp2 expm1 floor floor_divide fmod ge gelu glu gt hardshrink
-    hardsigmoid hardswish hardtanh isin isinf isnan le leaky_relu lerp log log10 log1p log2 log_sigmoid logical_and
-    logical_not logical_or logit lt masked_fill maximum minimum mish nan_to_num ne neg pow prelu prelu_kernel reciprocal
-    remainder round rrelu_with_noise rsqrt rsub sgn sigmoid sign silu sin sinh softplus softshrink sqrt tan tanh
-    threshold thnn_fused_gru_cell thnn_fused_lstm_cell thnn_fused_gru_cell_backward_impl
-    thnn_fused_lstm_cell_backward_impl trunc where xlogy
+    hardsigmoid hardswish hardtanh iand ior isin isinf isnan ixor le leaky_relu lerp log log10 log1p log2 log_sigmoid
+    logical_and logical_not logical_or logit lt masked_fill maximum minimum mish nan_to_num ne neg or pow prelu
+    prelu_kernel reciprocal remainder round rrelu_with_noise rsqrt rsub sgn sigmoid sign silu sin sinh softplus
+    softshrink sqrt tan tanh threshold thnn_fused_gru_cell thnn_fused_lstm_cell thnn_fused_gru_cell_backward_impl
+    thnn_fused_lstm_cell_backward_impl trunc where xlogy xor
 """
 _REDUCTIONS = """
     adaptive_avg_pool adaptive_max_pool all amax amin aminmax any argmax argmin avg_pool bincount bucketize
