@@ -7,10 +7,12 @@ import functools
 import importlib.util
 import inspect
 import io
+import os
 import pickle
 import subprocess
 import unittest
 import warnings
+from unittest import mock
 
 import placements
 import torch
@@ -188,6 +190,27 @@ class Driver(unittest.TestCase):
         self.assertEqual(answers()["other_calls"], [None] * 8 + rejected)
         if importlib.util.find_spec("triton"):
             self.assertEqual(answers()["triton"], "Triton kernels")
+
+    def test_the_interpreter_of_triton_runs_an_autotuned_kernel(self):
+        def body(rank):
+            import triton
+            import triton.language as tl
+
+            def double(pointer, size: tl.constexpr):
+                where = pointer + triton.language.arange(0, size)
+                triton.language.store(where, 2 * triton.language.load(where))
+
+            double.__globals__.update(triton=triton, tl=tl)  # where the interpreter looks for them
+            configurations = [triton.Config({"size": 4}, num_warps=one) for one in (1, 2)]
+            triton.autotune(configurations, [])(triton.jit(double))[(1,)](x := torch.arange(4.0).cuda())
+            return x.tolist(), x.is_cuda
+
+        if not importlib.util.find_spec("triton"):
+            return
+        with mock.patch.dict(os.environ, TRITON_INTERPRET="1"):
+            result = launch(body, 1, {})
+        self.assertEqual(result.summary["return_values"], [([0, 2, 4, 6], True)])
+        self.assertIn("interpreter runs aren't timed", str(result.notes))
 
     def test_a_rejection_that_the_program_catches_becomes_a_note(self):
         self.assertRegex(answers()["notes"], "continued after this error.*consim doesn't simulate CUDA graphs")

@@ -226,4 +226,17 @@ def _reject_other_libraries(notes: dict[str, None]) -> None:
         nvml.NVMLError._errcode_to_string[nvml.NVML_ERROR_LIBRARY_NOT_FOUND] = message(*_NVML)
         vars(nvml).update(nvmlLib=None, _nvmlGetFunctionPointer_cache={})
     with contextlib.suppress(ImportError):
-        importlib.import_module("triton.runtime").driver.set_active(_Rejecting(_feature=_TRITON))
+        _replace_tritons_driver(notes)
+
+
+def _replace_tritons_driver(notes: dict[str, None]) -> None:
+    def interpret(original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        notes["the kernels that Triton's interpreter runs aren't timed, so the simulated time is too short"] = None
+        if any(getattr(one, "dtype", None) is torch.bfloat16 for one in (*args, *kwargs.values())):
+            notes["Triton's interpreter gets bfloat16 tensors, whose arithmetic it may compute wrongly"] = None
+        return original(*args, **kwargs)
+
+    importlib.import_module("triton.runtime").driver.set_active(active := _Rejecting(_feature=_TRITON))
+    if os.environ.get("TRITON_INTERPRET") == "1":
+        active.get_benchmarker = _constant(_constant([0.0] * 3))  # so that autotuning takes the first configuration
+        wrap(importlib.import_module("triton.runtime.interpreter").GridExecutor, "__call__", interpret)

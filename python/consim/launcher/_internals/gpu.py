@@ -16,7 +16,7 @@ from torch.distributed.tensor import _op_schema
 from torch.distributed.tensor import _random as tensor_random
 from torch.distributed.tensor._dispatch import OpDispatcher
 from torch.nn.attention import flex_attention
-from torch.utils import _device, checkpoint
+from torch.utils import _device, checkpoint  # type: ignore[attr-defined]
 
 from consim.launcher._internals.patching import changing, wrap, wrap_everywhere, wrapped
 
@@ -48,7 +48,7 @@ def is_operator(function: Any) -> bool:
 def is_custom_operator(function: Any) -> bool:
     """Whether a library or the program has defined this operator, whose kernel may call any of PyTorch's."""
     if not isinstance(function, (torch._ops.OpOverload, torch._ops.OpOverloadPacket)):
-        return isinstance(function, torch._ops.HigherOrderOperator)
+        return isinstance(function, torch._ops.HigherOrderOperator)  # type: ignore[attr-defined]
     namespace = str(function).partition(".")[0]
     return namespace not in ("aten", "prim", "profiler") and "c10d" not in namespace
 
