@@ -326,7 +326,8 @@ class Tensors(unittest.TestCase):
             packed = rnn.pack_padded_sequence(x[..., None], [2, 3], enforce_sorted=False)
             padded, lengths = rnn.pad_packed_sequence(nn.LSTM(1, 1).cuda()(packed)[0])
             tensors = [lazy(x), lazy[1].running_mean, packed.data, padded, packed.batch_sizes, lengths]
-            tensors += [torch.export.export(lazy[0], (x,), strict=one).module()(x) for one in (False, True)]
+            can_be_strict = torch.__version__ >= "2.16"  # the compiler of PyTorch 2.8 fails on consim's mode
+            tensors += [torch.export.export(lazy[0], (x,), strict=one).module()(x) for one in (False, can_be_strict)]
             return [one.is_cuda for one in tensors], torch.Generator().manual_seed(7)
 
         places, generator = returned(body, nodes=1, cluster={})[0]

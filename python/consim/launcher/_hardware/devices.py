@@ -290,6 +290,8 @@ class OnCpu(Devices):
     def _run(self, function: Any, args: Any, kwargs: Any) -> Any:
         call = function
         if generators.may_draw(function):
+            if gpu.is_custom_operator(function):  # its schema may have a device in any position
+                args = [self.actual(one) if isinstance(one, torch.device) else one for one in args]
             with without_function_modes():
                 if placement.of_all((*args, *kwargs.values()), settles=False) != HOST:
                     call = self._drawing_on_gpu(function)
