@@ -4,6 +4,7 @@ import contextlib
 import copy
 import ctypes
 import functools
+import gc
 import importlib.util
 import inspect
 import io
@@ -346,6 +347,15 @@ class Tensors(unittest.TestCase):
             self.assertTrue(plain.steps.equals(dry.steps))
             self.assertEqual(plain.notes, dry.notes)
         self.assertIn("on the meta device", str(launch(lambda rank: body(rank, True, 0), 1).notes))
+
+    def test_they_stay_on_their_gpu_after_they_are_saved_or_loaded(self):
+        def body(rank):
+            torch.save(saved := torch.ones(2, device="cuda"), file := io.BytesIO())
+            loaded = torch.load(io.BytesIO(file.getvalue()), "cuda")
+            gc.collect()
+            return saved.is_cuda, loaded.is_cuda
+
+        self.assertEqual(returned(body, nodes=1), [(True, True)])
 
     def test_a_checkpoint_on_the_host_is_no_device_memory(self):
         def body(rank):

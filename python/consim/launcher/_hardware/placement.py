@@ -66,7 +66,7 @@ def put(tensor: Tensor, place: int) -> bool:
 
 
 def put_storage(storage: Any, place: int) -> None:
-    setattr(storage, _PLACE, place)
+    setattr(gpu.keep_attributes(storage), _PLACE, place)
 
 
 def is_storage_on_gpu(storage: Any) -> bool:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import functools
+import gc
 import importlib
 from collections.abc import Callable
 from typing import Any
@@ -24,6 +26,7 @@ parse_move = torch._C._nn._parse_to  # reads the arguments of `Module.to`
 print_tensor = torch._tensor_str._str
 # These return a tensor on the device of their input, and the lengths of sequences on the host.
 WITH_LENGTHS = torch._pack_padded_sequence, torch._pad_packed_sequence  # type: ignore[attr-defined]
+_MAY_LOSE_ATTRIBUTES = torch.__version__ < "2.16"
 _is_transformed = torch._C._functorch.is_functorch_wrapped_tensor  # type: ignore[attr-defined]
 
 
@@ -118,7 +121,15 @@ def parts_of(tensor: Any) -> list[Tensor]:
 
 def own_memory(tensor: Any) -> Any:
     """Returns a tensor's storage, or the tensor itself if it has none, as a sparse one."""
-    return tensor.untyped_storage() if torch._C._has_storage(tensor) else tensor
+    return keep_attributes(tensor.untyped_storage()) if torch._C._has_storage(tensor) else tensor
+
+
+def keep_attributes(storage: Any) -> Any:
+    """Hides a storage from the garbage collector, which in PyTorch 2.8 clears the attributes of a living storage once
+    a reference cycle has held it, as in `torch.save`."""
+    if _MAY_LOSE_ATTRIBUTES and gc.is_tracked(storage):
+        ctypes.pythonapi.PyObject_GC_UnTrack(ctypes.py_object(storage))
+    return storage
 
 
 def memory_of(tensor: Tensor) -> list[Any]:
