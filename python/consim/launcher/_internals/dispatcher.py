@@ -15,6 +15,7 @@ from consim.launcher._internals.patching import wrap
 has_memory = torch._C._has_storage
 without_dispatch_modes = _disable_current_modes
 without_function_modes = torch._C.DisableTorchFunction
+_of_thread = threading.local()
 
 
 def operators_with(key: str) -> dict[str, str]:
@@ -94,6 +95,8 @@ def enter_everywhere(mode: Any) -> None:
 
 def enter_modes(modes: list[Any]) -> None:
     """Enters dispatch modes in this thread for good, which another thread may have entered too."""
+    # PyTorch 2.8 corrupts memory if it pops a mode to which only the stack refers.
+    _of_thread.modes = [*getattr(_of_thread, "modes", ()), *modes]
     for mode in modes:
         torch._C._push_on_torch_dispatch_stack(mode)
 
