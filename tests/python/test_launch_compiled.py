@@ -1,6 +1,7 @@
 """Compiled code in launched programs: fusion, FlexAttention, and errors in counting."""
 
 import math
+import os
 import unittest
 from unittest import mock
 
@@ -304,6 +305,14 @@ class Counting(unittest.TestCase):
         assert_allclose([moved, number], [1, 3], **CLOSE)
         assert_allclose(output, expected, atol=1e-5)  # float32 sums in another order
         self.assertFalse(any("failed" in note for note in result.notes))
+
+    def test_compiling_starts_no_processes(self):
+        def body():
+            torch.compile(chain)(torch.ones(N, device="cuda"))
+            with self.assertRaises(ChildProcessError):
+                os.waitpid(-1, os.WNOHANG)
+
+        run(body)
 
     def test_mapping_a_file_is_free(self):
         def body():

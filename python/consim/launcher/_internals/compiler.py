@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import importlib
 import math
+import os
+import sys
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
@@ -32,6 +34,14 @@ class Blocks(NamedTuple):
 
 def tensors_of(result: Any) -> list[Tensor]:
     return [one for one in _pytree.tree_leaves(result) if isinstance(one, Tensor)]
+
+
+def start_no_workers() -> None:
+    """Keeps Inductor from starting processes that compile in parallel, as PyTorch 2.8 does once it sees a GPU."""
+    if config := sys.modules.get("torch._inductor.config"):
+        config.compile_threads = 1  # type: ignore[attr-defined]
+    else:
+        os.environ["TORCHINDUCTOR_COMPILE_THREADS"] = "1"
 
 
 def replace_flex_attention(attend: Callable[..., tuple[Tensor, ...]], is_compiled: Callable[[], bool]) -> None:

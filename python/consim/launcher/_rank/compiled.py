@@ -8,6 +8,7 @@ from typing import Any
 
 import torch
 
+from consim.launcher._internals import compiler
 from consim.launcher._internals.patching import wrap, wrapped
 from consim.launcher._rank import flex_attention
 from consim.launcher._rank.compute import Meter
@@ -33,5 +34,6 @@ def install(meter: Callable[[], Meter]) -> None:
         return compiled if isinstance(compiled, type) else wrapped(compiled, run)
 
     wrap(torch, "compile", compile_)
+    compiler.start_no_workers()
     flex_attention.install(meter)
     torch.compiler.set_stance("force_eager")  # type: ignore[attr-defined]
