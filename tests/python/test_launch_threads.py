@@ -270,7 +270,7 @@ class Threads(unittest.TestCase):
             with concurrent.futures.ProcessPoolExecutor(1) as pool:
                 pool.submit(dist.init_process_group, "gloo").result()
 
-        with self.assertRaisesRegex(consim.LaunchError, "in a process that a rank has started"):
+        with self.assertRaisesRegex(consim.LaunchError, "child process of rank 0"):
             launch(body, nodes=1, cluster=COUNTED)
 
     def test_threads_take_over_the_training_between_steps(self):

@@ -104,6 +104,5 @@ def enter_modes(modes: list[Any]) -> None:
 def leave_modes() -> None:
     """Stops counting operators for good, in a forked child or at the end of a thread."""
     with contextlib.suppress(RuntimeError):
-        # PyTorch 2.8 corrupts memory if it pops the last reference to a mode.
-        for _ in [torch._C._get_dispatch_stack_at(i) for i in range(torch._C._len_torch_dispatch_stack())]:
+        while torch._C._len_torch_dispatch_stack():
             torch._C._pop_torch_dispatch_stack(None)  # type: ignore[call-arg]

@@ -206,11 +206,6 @@ class Program:
             raise ValueError(f"init_process_group has rank {number} of {size}, but topology.nodes is {self._size}")
         if number != self._number and (self._rank or not self._is_spawned):
             raise ValueError(f"init_process_group has rank {number}, but RANK is {self._number}")
-        if self._rank is None and self._has_joined:
-            raise NotImplementedError(
-                "consim doesn't simulate init_process_group in a process that a rank has started; communicate in a "
-                "thread, as async_save does by default"
-            )
         if self._rank is None:
             self._join(number)
         original("gloo", store=dist.FileStore(os.path.join(self._folder, "store"), -1), rank=number, world_size=size)
