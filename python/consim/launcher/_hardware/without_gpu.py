@@ -32,6 +32,12 @@ def install(
     notes: dict[str, None],
 ) -> None:
     """`answers` has the functions that replace those of PyTorch, by module and name."""
+
+    def wait(original: Callable[..., None], device: Any = None) -> None:
+        if devices.place_of(device) != HOST:  # if there is a GPU, PowerSGD synchronizes its buckets' device, even a CPU
+            original(device)
+
+    wrap_everywhere(torch.cuda, "synchronize", wait)
     for (module, name), answer in answers.items():
         wrap_everywhere(module, name, lambda _, *args, _answer=answer, **kwargs: _answer(*args, **kwargs))
     driver.simulate(_Driver(devices, synchronize), notes)
