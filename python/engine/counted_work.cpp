@@ -28,8 +28,7 @@ std::vector<models::TensorShape> shapes_of(nb::handle tensors) {
 
 sim::OperatorMode mode_of(nb::handle mode) {
   return {.precision = static_cast<sim::Precision>(nb::cast<int>(mode[0])),
-          .has_autocast = nb::cast<bool>(mode[1]),
-          .is_compiled = nb::cast<bool>(mode[2])};
+          .has_autocast = nb::cast<bool>(mode[1])};
 }
 
 }  // namespace

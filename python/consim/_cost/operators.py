@@ -43,7 +43,6 @@ class Mode(NamedTuple):
 
     precision: int = FLOAT32
     has_autocast: bool = False
-    is_compiled: bool = False
 
 
 @dataclasses.dataclass

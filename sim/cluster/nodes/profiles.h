@@ -41,8 +41,9 @@ namespace consim::sim {
 // `Device::precision` converts float32 operators. In mixed precision, all of them except the
 // optimizer's also move half as many bytes, unless the program has its own autocast.
 //
-// torch.compile leaves 0.4 of the calls, and of the time of all but matrix operators. That factor
-// is fitted to torchtitan's Llama-8B. Copies to and from the host take bytes / `host_bandwidth`.
+// Copies to and from the host take bytes / `host_bandwidth`. For callers that don't fuse operators
+// as the launcher does, `OperatorMode::is_compiled` estimates torch.compile: it leaves 0.4 of the
+// calls, and of the time of all but matrix operators, as fitted to torchtitan's Llama-8B.
 //
 //   Duration step = step_time(device, learner.work());
 //   operator_time(device, work.operators[0]).limit;   // Limit::kMemory
