@@ -222,6 +222,16 @@ class Driver(unittest.TestCase):
         self.assertTrue(torch.equal(draws, torch.rand(4, generator=torch.Generator().manual_seed(1))))
         self.assertFalse(was_initialized)
 
+    def test_the_profiler_records_the_host_and_a_note_says_so(self):
+        def body(rank):
+            with torch.profiler.profile(activities=[torch.profiler.ProfilerActivity.CUDA]) as profile:
+                torch.ones(2, device="cuda").exp()
+            return "aten::exp" in [one.key for one in profile.key_averages()]
+
+        result = launch(body, nodes=1)
+        self.assertEqual(result.summary["return_values"], [True])
+        self.assertIn("torch.profiler records no CUDA activity", " ".join(result.notes))
+
     def test_nvidia_smi_lists_the_simulated_gpus(self):
         table, listed, queried, *rejected = answers()["nvidia_smi"]
         self.assertEqual((table.count("H100"), listed.count("H100"), len(listed.splitlines())), (2, 2, 2))

@@ -48,6 +48,10 @@ _DIRECT = "copies between the GPUs of one process", "use torch.distributed"
 _HANDLES = "handles of CUDA's libraries", "use PyTorch's operators and streams"
 _NVML = "NVML", "use torch.cuda.get_device_properties or torch.cuda.mem_get_info"
 _TRITON = "Triton kernels", "use PyTorch's operators, or set TRITON_INTERPRET=1"
+_PROFILER = (
+    "torch.profiler records no CUDA activity, and its durations are those of the host; set output.trace for a "
+    "simulated timeline"
+)
 # What an entry point belongs to and what to do instead, by a part of its name.
 _FEATURES = {
     "graph": _GRAPHS,
@@ -125,6 +129,7 @@ def simulate(driver: Driver, notes: dict[str, None]) -> None:
             operator.attrgetter(path)(torch).__new__ = staticmethod(rejection(*feature))
     _replace_runtime()
     _reject_other_libraries(notes)
+    _profile_only_the_host(notes)
 
 
 def _constant(value: Any) -> Callable[..., Any]:
@@ -212,6 +217,19 @@ def _replace_runtime() -> None:
             original.__new__ = staticmethod(rejection(*feature))  # type: ignore[assignment,method-assign]
         else:
             substitute_everywhere(_cuda, name, rejection(*feature))
+
+
+def _profile_only_the_host(notes: dict[str, None]) -> None:
+    """PyTorch's profiler calls the driver from C++."""
+
+    def create(original: Callable[..., None], profile: Any, *args: Any, **kwargs: Any) -> None:
+        if kwargs.get("use_cuda") or kwargs.get("use_device") == "cuda":
+            notes[_PROFILER] = None
+            kwargs.pop("use_cuda", None)
+            kwargs.update(use_device=None, use_cpu=True)
+        original(profile, *args, **kwargs)
+
+    wrap(torch.autograd.profiler.profile, "__init__", create)
 
 
 def _reject_other_libraries(notes: dict[str, None]) -> None:
