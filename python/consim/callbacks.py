@@ -11,7 +11,7 @@ from typing import Any, Optional, Union
 
 from consim import _engine
 from consim._output import metric_names
-from consim._resume import signals
+from consim._torch import signals
 from consim.context import keyword
 
 Row = Mapping[str, float]

@@ -18,8 +18,8 @@ from consim import _engine, topologies
 from consim._data import region_tables
 from consim._output import _notes
 from consim._output import progress as progress_bar
-from consim._resume import identity, rule_state, signals
-from consim._torch import devices, loading, torch_state
+from consim._resume import identity, rule_state
+from consim._torch import devices, loading, signals, torch_state
 from consim.callbacks import Callback, Dispatcher, check_callbacks
 from consim.context import Context, Params, keyword
 from consim.launcher import LaunchError, NeedsNewInterpreter

@@ -16,7 +16,8 @@ from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs, sweeps
 from consim._output import metric_names
-from consim._resume import rule_state, signals
+from consim._resume import rule_state
+from consim._torch import signals
 from consim.context import Params
 
 if TYPE_CHECKING:

@@ -16,7 +16,7 @@ from typing import Any
 from consim import _engine, runs, sweep_devices
 from consim._output import _notes
 from consim._output.progress import Bar
-from consim._resume import signals
+from consim._torch import signals
 from consim.callbacks import STOPPED_BY
 from consim.results import Result
 

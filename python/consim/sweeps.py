@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Any
 from consim import _engine, runs
 from consim._fingerprint import evidence
 from consim._output import metric_names
-from consim._resume import identity, rule_state, signals
-from consim._torch import devices, torch_state
+from consim._resume import identity, rule_state
+from consim._torch import devices, signals, torch_state
 from consim.comparisons import table
 from consim.results import Result
 from consim.sweep_execution import Execution

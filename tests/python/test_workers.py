@@ -18,9 +18,10 @@ from torch.nn import functional as F
 
 import consim
 from consim import _engine
-from consim._gradients import parallelism, processes
+from consim._gradients import processes
 from consim._gradients.worker import Worker
 from consim._state import mapped_rows
+from consim._task import parallelism
 
 SCENARIO = {
     "topology": {"family": "ring", "nodes": 4},

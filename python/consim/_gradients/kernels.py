@@ -191,7 +191,7 @@ def _layers(x: Tensor, conv: Any, norm: Any, relu: Any = None, shortcut: Any = N
     return x.relu_() if has_relu else x
 
 
-def _is_original(module: Any, kind: type) -> bool:
+def _is_original(module: Any, kind: type[nn.Module]) -> bool:
     return type(module) is kind and compat.is_unmodified(module)
 
 

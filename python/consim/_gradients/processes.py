@@ -36,11 +36,10 @@ import torch
 from consim._gradients.evaluator import keep_averaged
 from consim._gradients.worker import Worker
 from consim._output import step_values
-from consim._resume import signals
 from consim._state import mapped_rows
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
-from consim._torch import torch_state
+from consim._torch import signals, torch_state
 
 _forking = threading.Lock()
 _ends: set[Connection] = set()  # this process's ends of the pipes to all workers

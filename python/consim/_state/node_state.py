@@ -261,7 +261,8 @@ class _PlainBuffers:
             return False
         first = row.ctypes.data
         in_row = [first + offset for offset in self._offsets]
-        _engine.copy_blocks(*((in_row, self._addresses) if into_row else (self._addresses, in_row)), self._sizes)
+        targets, sources = (in_row, self._addresses) if into_row else (self._addresses, in_row)
+        _engine.copy_blocks(targets, sources, self._sizes)
         return True
 
 

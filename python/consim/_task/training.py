@@ -35,7 +35,7 @@ from consim._backend.rows import Host
 from consim._cost.operators import Call
 from consim._data.batches import Batches, Settings
 from consim._data.samples import UserSamples
-from consim._gradients import kernels, parallelism, processes
+from consim._gradients import kernels, processes
 from consim._gradients.nodes import LocalNodes, Nodes
 from consim._gradients.plain_mlp import PlainMlp
 from consim._gradients.worker import Worker
@@ -45,7 +45,7 @@ from consim._state.findings import Findings, RepeatTrial
 from consim._state.frozen import size_of
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
-from consim._task import model_info, timing, trial
+from consim._task import model_info, parallelism, timing, trial
 from consim._task.task import Options, Task
 from consim._torch import heap, torch_state
 from consim._torch.precision import Precision

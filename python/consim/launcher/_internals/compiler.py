@@ -33,7 +33,7 @@ class Blocks(NamedTuple):
 
 
 def tensors_of(result: Any) -> list[Tensor]:
-    return [one for one in _pytree.tree_leaves(result) if isinstance(one, Tensor)]
+    return [one for one in _pytree.tree_flatten(result)[0] if isinstance(one, Tensor)]
 
 
 def start_no_workers() -> None:

@@ -76,7 +76,7 @@ def replicated_by(wrapper: Any) -> tuple[Any, list[torch.Tensor]]:
     if not all(str(getattr(hook, "__module__", "")).endswith(".default_hooks") for hook in hooks):
         return None, []
     if isinstance(wrapper, torch.nn.parallel.DistributedDataParallel):
-        return wrapper.process_group, wrapper._module_parameters
+        return wrapper.process_group, vars(wrapper)["_module_parameters"]
     is_whole = wrapper.sharding_strategy.name == "NO_SHARD" and "_inter_node_pg" not in vars(wrapper)
     group = wrapper.process_group if is_whole else vars(wrapper).get("_inter_node_pg")
     if group is None or wrapper._handle is None:

@@ -13,6 +13,7 @@ from torch import Tensor, nn
 
 from consim import _engine
 from consim._cost import unwritten
+from consim._torch import compat
 from consim.launcher import sketch
 from consim.launcher._coordinator.table import Measure
 from consim.launcher._internals import dispatcher, training
@@ -202,8 +203,5 @@ class Witness:
 
 
 def _memory_of(tensor: Tensor) -> int:
-    return (
-        tensor.untyped_storage().data_ptr()
-        if type(tensor) in (Tensor, nn.Parameter) and has_values(tensor)
-        else id(tensor)
-    )
+    is_plain = type(tensor) in (Tensor, nn.Parameter) and has_values(tensor)
+    return int(compat.storage_of(tensor).data_ptr()) if is_plain else id(tensor)
