@@ -1,5 +1,6 @@
 """What `consim.launch` records of a step: against distances and losses that the programs compute themselves."""
 
+import copy
 import math
 import tempfile
 import time
@@ -214,6 +215,39 @@ class Inferred(unittest.TestCase):
             self.assertTrue(result.steps.consensus_distance.isna().all())
             self.assertIn(cause, notes(result))
         self.assertIn("parts of one model", notes(launch(lambda rank: tensor_parallel(rank, True), nodes=2)))
+
+    def test_parameters_that_are_replaced_by_new_tensors_are_followed(self):
+        def assigned(model, state):
+            model.load_state_dict(state, assign=True)
+            return model
+
+        def copied(model, state):
+            (model := copy.deepcopy(model)).load_state_dict(state)
+            return model
+
+        def body(rank, replace):
+            torch.manual_seed(0)
+            model, teacher, history = nn.Sequential(nn.Linear(3, 3), nn.Linear(3, 3)), nn.Linear(3, 3), []
+            for step in range(4):
+                x = torch.full([2, 3], rank + 1.0)
+                optimizer = torch.optim.SGD(list(model.parameters())[::-1], 0.1)
+                optimizer.zero_grad()
+                (teacher(x).detach() - model(x)).square().mean().backward()
+                optimizer.step()
+                if step % 2 or step == rank:  # also on one rank alone
+                    model = replace(model, {name: one / 2 for name, one in model.state_dict().items()})
+                history.append(flat(model))
+            return history
+
+        for replace in (assigned, copied):
+            with self.subTest(replace.__name__):
+                result = launch(lambda rank: body(rank, replace), nodes=2)  # noqa: B023
+                assert_allclose(result.steps.consensus_distance, [*distances(result)[:3], math.nan], EXACT)
+                self.assertIn("replaces its parameters by new tensors", notes(result))
+
+    def test_gradients_that_begin_no_step_get_a_note(self):
+        result = launch(lambda rank: torch.func.grad(torch.sum)(torch.ones(2)), nodes=1)
+        self.assertIn("gradients from torch.func", notes(result))
 
     def test_a_sharded_model_can_diverge(self):
         def body(rank):

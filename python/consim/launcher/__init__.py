@@ -8,7 +8,8 @@ engine only if its next action depends on time.
                         processes, interpreter, gpus (those of the host)
     _rank/              a rank: program, rank, backend, proxy, clock, seeds, ending
                         its threads: turns (their order), watch, threads (Python's locks and queues), futures
-                        its steps: steps, losses, measurer (when), measured (what), declarations, wrappers, host_clock
+                        its steps: steps, losses, measurer (when), measured (what), lineage, declarations,
+                        wrappers, host_clock
                         its cost: compute, counter, memory, compiled, regions, fusion, flex_attention
     _hardware/          what a rank finds: machine, devices, streams, and with_gpu or without_gpu; the latter uses
                         placement, autocast, attention, sync_batch_norm, shard_seeds and nvidia_smi

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from torch import Tensor
 
@@ -21,6 +21,8 @@ from consim.launcher.replicas import DECLARE
 
 _COMPARED_EVERY = 16  # steps, besides the powers of two
 _EVALUATED = "the parameters after the last step may be those of an evaluation; call consim.end_step after each step"
+_DECLARE_EACH = "call consim.declare(model, manual_steps=True) and consim.end_step() after each step"
+_REPLACED = "the program replaces its parameters by new tensors between steps"
 
 
 @contextlib.contextmanager
@@ -47,6 +49,7 @@ class _Ended:
     step: int
     parameters: list[Tensor]
     evaluated: dict[int, int] | None = None  # their checksums when an evaluation began
+    is_outdated: bool = False  # whether unknown tensors replace some of them
 
 
 class Measurer:
@@ -57,12 +60,23 @@ class Measurer:
         self._sizes: tuple[int, ...] = ()
         self._unreported: Measure | None = None
         self._swaps = False  # whether evaluations use other parameters than training
+        self._replaces = False  # whether new tensors have succeeded the parameters of a step
 
     def is_due(self) -> bool:
         return self._ended is not None
 
     def end_step(self, step: int, parameters: list[Tensor]) -> None:
         self._ended = _Ended(step, parameters)
+
+    def replace(self, successors: Mapping[int, Tensor]) -> None:
+        """Takes the new parameters that the next step trains, by the ids of the ended step's."""
+        if successors and self._declared.has_manual_steps:
+            self._rank.note(f"{_REPLACED}, and the consensus distance is that of the old ones; {_DECLARE_EACH}")
+        elif (ended := self._ended) and any(id(one) in successors for one in ended.parameters):
+            self._rank.note(f"{_REPLACED}, so the consensus distance is that of the new ones")
+            self._replaces, ended.evaluated = True, None
+            ended.is_outdated = any(id(one) not in successors for one in ended.parameters)
+            ended.parameters = [successors.get(id(one), one) for one in ended.parameters]
 
     def before_evaluation(self) -> None:
         if self._ended:
@@ -82,6 +96,9 @@ class Measurer:
             if is_last and has_changed != self._swaps and not self._rank.is_timing_only:
                 measure = measure._replace(model=None, obstacle=_EVALUATED)
             self._swaps |= has_changed
+        if ended.is_outdated or (is_last and self._replaces):
+            obstacle = f"parameters may have been replaced by tensors that no later step trains; {_DECLARE_EACH}"
+            measure = measure._replace(model=None, obstacle=obstacle)
         if self._sizes and measure.sizes and measure.sizes != self._sizes:
             self._rank.note("the steps update different parameters; each row describes those of its own step")
         self._sizes = measure.sizes

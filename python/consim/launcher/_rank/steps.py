@@ -24,6 +24,7 @@ from consim.launcher._internals import training
 from consim.launcher._internals.patching import wrap
 from consim.launcher._rank import measured
 from consim.launcher._rank.host_clock import HostClock
+from consim.launcher._rank.lineage import Lineage
 from consim.launcher._rank.losses import ADVICE, Losses
 from consim.launcher._rank.measurer import Measurer, harmless, unobserved
 from consim.launcher._rank.proxy import Proxy
@@ -33,6 +34,10 @@ from consim.launcher.callers import place
 
 RESERVED_NAMES = ("step", "simulated_time", "bytes_sent")
 _ON_META = "backward passes on the meta device take no time and belong to no step; call to_empty first"
+_NO_STEPS = (
+    "gradients from torch.func or with create_graph=True don't begin a step, so there are none; call "
+    "consim.declare(model, manual_steps=True), and consim.end_step(loss) after each step"
+)
 
 
 class Steps:
@@ -40,13 +45,14 @@ class Steps:
         self, rank: Rank, record_every: int, declared: measured.Declared, proxy: Proxy, host_clock: HostClock
     ) -> None:
         self._rank, self._declared, self._proxy, self._host_clock = rank, declared, proxy, host_clock
-        self._losses, self._witness = Losses(rank), measured.Witness()
+        self._losses, self._witness, self._lineage = Losses(rank), measured.Witness(), Lineage()
         self._measurer = Measurer(rank, record_every, declared)
         self.is_active = True  # False in a forked child
         self.notes: dict[str, None] = {}  # of threads that can't send them
         self._done = 0
         self._trainer: Thread | None = None
         self._uses_optimizer = self._has_inferred = self._awaits_forward = self._has_run_on_meta = False
+        self._has_other_gradients = False  # which aren't a step's backward passes
         self._backward_depth = self._optimizer_depth = 0
         self._forward_hook: Any = None
         self._sleeps: set[str] = set()  # the places at which earlier steps have slept after their update
@@ -88,6 +94,7 @@ class Steps:
         is_evaluating = self._uses_optimizer and self._model is not None and not self._model.training
         # A part of the loss, such as a gradient penalty, or a part of an evaluation, such as an adversarial example:
         if kwargs.get("create_graph") or (is_evaluating and not any(isinstance(one, nn.Parameter) for one in listed)):
+            self._has_other_gradients = True
             return original(outputs, inputs, *args, **kwargs)
         return self._backward(original, outputs, inputs, *args, **kwargs)
 
@@ -104,7 +111,6 @@ class Steps:
         self._trainer = self._rank.turns.current()
         self._rank.turns.offer()
         self._end_if_updated()
-        self._measure_ended()
         leaves = self._before_backward(roots)
         self._backward_depth += 1
         try:
@@ -133,6 +139,9 @@ class Steps:
             self._leaves.update({id(leaf): leaf for leaf in leaves})
             self._proxy.on_backward(leaves)
             self._host_clock.on_backward()
+            if not (self._losses.passes or self._declared.model is not None or self._rank.is_timing_only):
+                self._measurer.replace(self._lineage.successors(self._leaves.values()))
+        self._measure_ended()
         if self._done == 0:
             if not self._losses.passes:
                 self._rank.tell("backward")
@@ -229,11 +238,18 @@ class Steps:
         if self._measurer.is_due() and is_training:  # the module itself may restore or receive its parameters
             self._prolong_if_changed()
             self._training_hook = nn.modules.module.register_module_forward_hook(
-                lambda finished, *_: self._measure_ended() if finished is module else None
+                lambda finished, *_: self._after_forward(module) if finished is module else None
             )
         if is_training or not self._measurer.is_due():
             self._forward_hook.remove()
             self._forward_hook = None
+
+    def _after_forward(self, module: nn.Module) -> None:
+        """Only the backward pass shows whether a module that hasn't been trained replaces the model."""
+        with harmless(self._rank):
+            if self._lineage.is_new(module.parameters()):
+                return
+        self._measure_ended()
 
     def _has_parameters(self, module: nn.Module) -> bool:
         with harmless(self._rank):
@@ -271,6 +287,7 @@ class Steps:
         with unobserved(self._rank):
             parameters = self._declared.parameters() or measured.inferred(self._leaves, self._updated, self._model)
             parameters = measured.without_placeholders(parameters, self._leaves)
+            self._lineage.end_step(self._leaves.values())
             if self._done == 1:
                 self._witness.on_wrapped(parameters, self._measurer.wrappers.replicas(parameters))
         self._measurer.end_step(self._done, parameters)
@@ -310,6 +327,8 @@ class Steps:
             self._rank.note("the last backward passes led to no update of the parameters, so they belong to no step")
         elif self._has_run_on_meta and not self._done:
             self._rank.note(_ON_META)
+        elif self._has_other_gradients and not self._done:
+            self._rank.note(_NO_STEPS)
         self.is_active = False
 
 
