@@ -195,6 +195,21 @@ class Calls(unittest.TestCase):
 
         self.assertEqual(returned(body, nodes=2)[1], [BOTH, BOTH, [11, 12], [1, 2], SUM, [1, 2], [2], [12]])
 
+    def test_coalescing_on_a_device_waits_for_all_its_calls(self):
+        def body(rank):
+            found = []
+            for finish in (None, lambda one: one.wait(), lambda one: one.works[0].get_future().wait()):
+                first, second, box = own(), own(), torch.zeros(2)
+                with dist._coalescing_manager(device=first.device, async_ops=bool(finish)) as manager:
+                    dist.irecv(box, 1 - rank), dist.isend(own(), 1 - rank)
+                    dist.all_reduce(first), dist.all_reduce(second)
+                if finish:
+                    finish(manager)
+                found.append([first.tolist(), second.tolist(), box.tolist(), sum_in(None)])
+            return found
+
+        self.assertEqual(returned(body, nodes=2)[1], [[SUM, SUM, [1, 2], SUM]] * 3)
+
     def test_a_longer_buffer_and_the_built_in_hooks_of_ddp(self):
         def body(rank):
             model = nn.parallel.DistributedDataParallel(nn.Linear(1, 1, bias=False))

@@ -32,6 +32,29 @@ class Work(dist.Work):
         return int(self.source_rank())
 
 
+class _Batch(Work):
+    """The handle of all requests within a `_coalescing_manager`."""
+
+    def __init__(self, works: list[Any]) -> None:
+        super().__init__()
+        self._works = works
+
+    def wait(self, timeout: Any = None) -> bool:
+        for work in self._works:
+            work.wait(timeout)
+        return True
+
+    def is_completed(self) -> bool:
+        return all(work.is_completed() for work in self._works)
+
+    def synchronize(self) -> None:
+        self.wait()
+
+    def get_future(self) -> Any:
+        futures = [work.get_future() for work in self._works]
+        return torch.futures.collect_all(futures).then(lambda _: [one for part in futures for one in part.value()])
+
+
 class ProcessGroup(dist.ProcessGroup):
     """A group without a C++ backend, which would otherwise hold these properties."""
 
@@ -44,6 +67,12 @@ class ProcessGroup(dist.ProcessGroup):
     def __init__(self, store: Any, rank: int, size: int, name: str) -> None:
         super().__init__(rank, size)  # type: ignore[call-arg]
         self._store, self._name, self._description = store, name, ""
+        self._batch: list[Work] | None = None
+
+    def on_post(self, work: Work) -> None:
+        """Must see every request of the group."""
+        if self._batch is not None:
+            self._batch.append(work)
 
     def getBackendName(self) -> str:
         return _BACKEND
@@ -73,7 +102,11 @@ class ProcessGroup(dist.ProcessGroup):
         """Does nothing, since timeouts never expire."""
 
     def _start_coalescing(self, device: Any) -> None:
-        raise NotImplementedError("consim launch doesn't support _coalescing_manager with a device")
+        self._batch = []
+
+    def _end_coalescing(self, device: Any) -> Work:
+        works, self._batch = self._batch or [], None
+        return _Batch(works)
 
 
 def check_backend(backend: str) -> None:

@@ -77,6 +77,7 @@ class SimulatedGroup(c10d.ProcessGroup):
             "collective", group, outputs, group, Collective(operation, root, name, blocks, specs, timing)
         )
         work.value, work.is_nccl = list(value or outputs), timing.is_nccl and operation != "barrier"
+        self.on_post(work)
         return work
 
     def _peer(self, index: int) -> int:
@@ -187,6 +188,7 @@ class SimulatedGroup(c10d.ProcessGroup):
         work = self._own.post(kind, self._group, outputs, peer, (self._group, tag), *content)
         if self._is_nccl:  # it sends and receives on a stream of the GPU
             self._own.on_device[work.caller.request], work.is_nccl = work, True
+        self.on_post(work)
         return work
 
     def recv_anysource(self, tensors: Tensors, tag: int = 0) -> Work:
