@@ -189,6 +189,13 @@ class Outcome(unittest.TestCase):
         for name in ("trainer", "meter"):
             self.assertIn(f"{name} times the training {HOST}", notes)
 
+    def test_meters_between_the_steps_do_not_time_the_training(self):
+        def body(rank):
+            meter = library("meter")["Meter"]
+            train(nn.Linear(2, 2), 3, lambda model: (one := meter(), sum(range(1000)), one.speed()))
+
+        self.assertEqual(findings(body, nodes=1), set())
+
 
 class Opaque(nn.Module):
     """A wrapper that refuses to list its parameters."""
