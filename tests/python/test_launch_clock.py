@@ -310,6 +310,31 @@ class Nccl(unittest.TestCase):
         network = {"latency": "1 us", "bandwidth": "1 MB/s"}
         assert_allclose(value(body, 2, device=ARITHMETIC, network=network), [1 + 1, 1 + 2, 2 + 5 + 1], **CLOSE)
 
+    def test_kernels_that_overtake_the_communication_of_their_stream_are_noted(self):
+        def body(waits):
+            side, weight = torch.cuda.Stream(), torch.ones(4, device="cuda", requires_grad=True)
+            with torch.cuda.stream(side):
+                dist.all_reduce(message := torch.ones(4, device="cuda"))
+                if waits:
+                    side.synchronize()
+                (weight * message).sum().backward()
+
+        for cluster in ({"device": ARITHMETIC}, {"step_time": "1 s"}):
+            found = [run(lambda one=one: body(one), 2, network=self.SLOW, **cluster).notes for one in (False, True)]
+            self.assertEqual([sum("side stream" in note for note in notes) for notes in found], [1, 0])
+
+    def test_the_streams_of_fsdp_and_ddp_need_no_note(self):
+        def body():
+            from torch.distributed import fsdp
+
+            for wrap in (fsdp.fully_shard, fsdp.FullyShardedDataParallel, nn.parallel.DistributedDataParallel):
+                optimizer = torch.optim.SGD((model := wrap(nn.Linear(4, 4).cuda())).parameters(), lr=0.01)
+                for _ in range(3):
+                    model(torch.ones(2, 4, device="cuda")).sum().backward()
+                    optimizer.step()
+
+        self.assertNotIn("side stream", str(run(body, 2, device=ARITHMETIC, network=self.SLOW).notes))
+
     def test_a_collective_on_another_stream_can_still_deadlock(self):
         def body():
             with torch.cuda.stream(torch.cuda.Stream()):

@@ -8,10 +8,13 @@ host runs ahead, a stream's collective can also start before the kernels that we
 from __future__ import annotations
 
 import dataclasses
+import sys
+import traceback
 from collections.abc import Callable
 from typing import Any, Protocol
 
 from consim.launcher._internals.patching import wrap
+from consim.launcher.callers import is_own, place
 
 
 class Work(Protocol):
@@ -40,10 +43,12 @@ class Streams:
 
     Attributes:
         meter_of_thread: Returns the rank's `Meter` once it has joined, but None to a thread that runs freely.
+        notes: Caveats on the order of kernels and communication.
     """
 
     def __init__(self) -> None:
         self.meter_of_thread: Callable[[], Any] = lambda: None
+        self.notes: list[str] = []
         self._current: Callable[[], Any] = lambda: None
         self._progress: dict[int, Progress] = {}
 
@@ -74,6 +79,16 @@ class Streams:
     def add_kernels(self, seconds: float) -> None:
         if progress := self._progress.get(number := self._id(None)):
             self._progress[number] = Progress(progress.time + seconds, progress.requests)
+            if seconds:
+                self.on_computation()
+
+    def on_computation(self) -> None:
+        """Notes kernels that start too early. PyTorch's own streams only scale and copy what they have received."""
+        if not self.notes and self.awaited() and not _is_in_distributed_code():
+            self.notes.append(
+                f"kernels on a side stream ({place()}) don't wait for the communication that precedes them there, so "
+                "the simulated time may be too low; run them on the default stream, after wait_stream"
+            )
 
     def defer(self, work: Work) -> bool:
         """Makes the current stream wait for a request. Returns False for the default stream, which must do so now."""
@@ -114,6 +129,16 @@ class Streams:
 
     def _is_reached(self, progress: Progress | None) -> bool:
         return not (self.meter and progress) or all(work.has_ended() for work in progress.requests)
+
+
+def _is_in_distributed_code() -> bool:
+    """Whether one of PyTorch's wrappers, such as FSDP, is nearer on the stack than the program's own code."""
+    for frame, _ in traceback.walk_stack(sys._getframe()):
+        if str(frame.f_globals.get("__name__")).startswith(("torch.distributed.", "torch.nn.parallel.")):
+            return True
+        if is_own(frame):
+            break
+    return False
 
 
 def charge(progress: Progress | None) -> None:

@@ -116,6 +116,8 @@ class GivenTime(Meter):
             self._done = min(end, self._done + fraction * self._share)
 
         advance(1 / 3)
+        if self.streams:
+            self.streams.on_computation()
         hooks = [leaf.register_hook(functools.partial(advance, 2 / 3 * leaf.numel() / size)) for leaf in leaves]
         try:
             yield
@@ -125,6 +127,8 @@ class GivenTime(Meter):
                 hook.remove()
 
     def update(self) -> None:
+        if self.streams and self._done < 1.0:
+            self.streams.on_computation()
         self._done = 1.0
 
     def begin_step(self, passes: int) -> None:

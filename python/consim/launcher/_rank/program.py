@@ -157,6 +157,7 @@ class Program:
                 *rank.meter.notes(),
                 *self._machine.notes,
                 *driver.caught,
+                *rank.streams.notes,
                 *self._steps.notes,
                 *self._threads.notes,
                 *self._clock.notes,
