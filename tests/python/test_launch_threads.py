@@ -294,10 +294,47 @@ class Threads(unittest.TestCase):
             found = []
             train(nn.Linear(2, 2), 2)
             started(lambda: found.append(seconds_of(swap))).join()
-            started(lambda: found.append(seconds_of(lambda: time.sleep(0.01)))).join()  # which costs the rank no time
+            started(lambda: found.append(seconds_of(lambda: time.sleep(0.01)))).join()
             return [*found, seconds_of(lambda: started(lambda: (time.sleep(0.001), swap())).join())]
 
         assert_allclose(returned(body, nodes=2), [[MESSAGE, 0.01, 0.001 + MESSAGE]] * 2, atol=TICKS)
+
+    def test_a_sleep_or_timeout_that_holds_up_the_main_thread_takes_its_time(self):
+        def body(rank):
+            def prefetching():
+                batches = queue.Queue(2)
+                thread = started(lambda: [(time.sleep(0.01), batches.put(0)) for _ in range(5)])
+                [(batches.get(), time.sleep(0.004)) for _ in range(5)]
+                thread.join()
+
+            def timing_out():
+                threading.Event().wait(0.01)
+                with self.assertRaises(queue.Empty):
+                    queue.Queue().get(timeout=0.02)
+
+            times, stop = [seconds_of(prefetching), seconds_of(timing_out)], threading.Event()
+            idle = started(stop.wait)
+            times += [seconds_of(timing_out), seconds_of(lambda: idle.join(0.01))]
+            stop.set()
+            return times
+
+        result = launch(body, nodes=2)
+        assert_allclose(result.summary["return_values"], [[0.054, 0.03, 0.03, 0.01]] * 2, atol=TICKS)
+        self.assertNotIn("sleep", notes(result))
+
+    def test_a_sleep_or_timeout_whose_time_is_uncertain_is_noted(self):
+        def beside_a_free_thread(rank):
+            library("from threading import *\nThread(target=Event().wait, daemon=True).start()")
+            started(lambda: time.sleep(0.01)).join()
+            threading.Event().wait(0.01)
+
+        def woken_late(rank):
+            thread = started(lambda: [time.sleep(STEP / 10) for _ in range(8)])
+            train(nn.Linear(2, 2), 1)
+            thread.join()
+
+        self.assertEqual(notes(launch(beside_a_free_thread, nodes=1)).count("takes no simulated time"), 2)
+        self.assertIn("may wait longer than on a real cluster", notes(launch(woken_late, nodes=1)))
 
     def test_loops_that_check_a_flag_are_not_slowed_down(self):
         def body(rank):
@@ -380,7 +417,9 @@ class Threads(unittest.TestCase):
 
             batches, stop, (ours, theirs) = queue.Queue(1), threading.Event(), socket.socketpair()
             model = DDP(nn.Linear(4, 2))
-            threads = [started(one) for one in (prefetch, monitor, echo) if has_threads]
+            threads = [started(one) for one in (prefetch, echo) if has_threads]
+            if has_threads:
+                started(monitor, daemon=True)  # to join it would take the rest of its sleep
             train(model, 3, use_threads if has_threads else bool, (torch.ones(1, 4) + rank, torch.tensor([0])))
             stop.set()
             ours.close()
@@ -405,6 +444,11 @@ class Threads(unittest.TestCase):
             while not done:
                 pass
 
+        def in_a_loop_within_a_library(rank):
+            done = []
+            started(lambda: done.append(swap()))
+            library("def spin(done):\n    while not done: pass")["spin"](done)
+
         def in_a_library(rank):
             library("from threading import Thread\ndef run(work): Thread(target=work).start()")["run"](swap)
             threading.Event().wait()
@@ -424,6 +468,7 @@ class Threads(unittest.TestCase):
             "a group of its own": lambda rank: (started(dist.barrier), dist.barrier()),
             "as on a socket": on_a_socket,
             "busy loop": in_a_busy_loop,
+            "in a busy loop": in_a_loop_within_a_library,
             "by a library's module": in_a_library,
             "wait for each other": for_each_other,
             "100 simulated hours in recv": in_vain,

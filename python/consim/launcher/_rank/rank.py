@@ -95,7 +95,15 @@ class Rank:
         self.meter.synchronize()
         if not self.turns.sleep(seconds):
             self.pause(seconds)
-        where = place()
+        self._record_sleep(seconds, place())
+
+    def add_sleep(self, seconds: float, where: str) -> None:
+        """Lets time pass in which all threads have waited, until the sleep or timeout at this place ended."""
+        self.meter.synchronize()
+        self.pause(seconds)
+        self._record_sleep(seconds, where)
+
+    def _record_sleep(self, seconds: float, where: str) -> None:
         before = self.sleeps.pop()[1] if self.sleeps and self.sleeps[-1][0] == where else 0.0
         self.sleeps.append((where, before + seconds))
 

@@ -14,6 +14,7 @@ import re
 import sys
 import threading
 import time
+import weakref
 from collections.abc import Callable
 from types import FrameType
 from typing import Any
@@ -71,7 +72,9 @@ class Lock:
         while blocking and self._turns.wait_until(self._is_free, None if timeout < 0 else timeout, self):
             if (is_acquired := self._real.acquire(False)) or timeout >= 0:
                 return is_acquired
-        return self._real.acquire(blocking, timeout)
+        if not (is_acquired := self._real.acquire(blocking, timeout)) and timeout > 0:
+            self._turns.on_timeout(timeout)
+        return is_acquired
 
     def release(self, *error: Any) -> None:
         self._turns.on_release(self)
@@ -93,9 +96,10 @@ class Threads:
     """
 
     def __init__(self, turns: Turns) -> None:
-        self._turns, turns.on_bind = turns, self._on_bind
+        self._turns, turns.on_bind, turns.has_free_threads = turns, self._on_bind, self._has_free_threads
         self.notes: dict[str, None] = {}
         self._started: dict[threading.Thread, Thread] = {}  # those that take turns
+        self._ever_started = weakref.WeakKeyDictionary[threading.Thread, Thread]()  # also those that are exiting
         self._local = threading.local()
         self._begin_main()
         self._modes: list[Any] = []  # the dispatch modes that count operators
@@ -160,6 +164,12 @@ class Threads:
         self._has_main_ended, self._main_is_running = False, Lock(self._turns)
         self._main_is_running.acquire()
 
+    def _has_free_threads(self) -> bool:
+        """Threads that Python hasn't started, such as autograd's, stay in its list forever."""
+        others = [one for one in threading.enumerate() if not isinstance(one, _threading._DummyThread)]
+        found = [self._ever_started.get(one) for one in others if one is not threading.main_thread()]
+        return any(one is None or one.why_free for one in found)
+
     def _start(self, original: Callable[..., None], real: threading.Thread) -> None:
         thread, creator = None, _creator()
         if creator and real.ident is None:
@@ -170,6 +180,7 @@ class Threads:
             wrap(real, "run", lambda run: self._run(run, real, thread, where))
         if thread:
             self._started = {key: one for key, one in self._started.items() if not one.has_ended} | {real: thread}
+            self._ever_started[real] = thread
         with self._turns.keeping(offers=thread is not None):
             original(real)
 
@@ -204,6 +215,8 @@ class Threads:
             if self._turns.wait_until(lambda: thread.has_ended, timeout, thread) and not thread.has_ended:
                 return
         original(real, None if thread and thread.has_ended else timeout)
+        if timeout and timeout > 0 and real in threading.enumerate() and _creator():
+            self._turns.on_timeout(timeout)
 
     def _is_alive(self, original: Callable[..., bool], real: threading.Thread) -> bool:
         if real is threading.main_thread() and real is not threading.current_thread():

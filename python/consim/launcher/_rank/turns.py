@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
 # A loop whose polls take no simulated time pauses for so many seconds after so many polls, near the host's own pace.
 _PAUSE, _POLLS_PER_PAUSE = 1e-3, 1000
+_ON_TIME = 1e-6  # seconds, for rounding errors
 _MAX_OFFERS = 256  # between two readings of the clock, which wake the sleeping threads that aren't bound
 
 _monotonic, _RLock, _wait = time.monotonic, threading.RLock, threading.Condition.wait  # before they are replaced
@@ -53,6 +54,7 @@ class Wait:
     deadline: float = math.inf  # simulated seconds; time that passes on the host brings it closer
     due: float = math.inf  # the same, had the thread always waited in simulated time
     is_sleep: bool = False  # and not a timeout
+    is_pause: bool = False  # of a loop of polls that may be working
     lock: Any = None
     place: str = ""
     is_ended_from_outside: bool = False
@@ -81,6 +83,7 @@ class Thread:
     has_woken: bool = False  # another thread, in this turn
     has_posted: bool = False  # a request, in this turn
     is_late: bool = False  # whether it could have continued during another thread's computation
+    is_behind: bool = False  # whether it has ever continued after a wait had expired
     has_computed: bool = False  # before it was bound
     time: float = 0.0  # when its last wait that has expired was due
     waits: int = 0  # for a lock, a thread or a time
@@ -92,16 +95,19 @@ class Turns:
 
     Attributes:
         on_bind: Is called in a thread when it becomes bound.
+        has_free_threads: Returns whether any thread of the process runs on its own.
     """
 
     def __init__(self) -> None:
         self.on_bind: Callable[[Thread], None] = lambda thread: None
+        self.has_free_threads: Callable[[], bool] = bool
         self.main = Thread(is_bound=True)
         self._rank: Rank
         self._binds: dict[Hashable, bool] = {}  # by origin: whether such threads were bound or freed
         self._chooser = 0  # the ident of the thread that is passing the turn on
         self._offers = 0  # since the clock was read for sleeping threads
         self._advances = 0  # counts what bound threads have done while others waited
+        self._uncounted = ""  # the place of a wait that has expired only on the host, during the main thread's wait
         self.reset()
 
     def reset(self) -> None:
@@ -255,7 +261,20 @@ class Turns:
             self.wait_until(is_over, pause := next_pause(polls.waited))
             polls.waited += pause
         elif polls.count % _POLLS_PER_PAUSE == 0:
-            self.wait_until(is_over, _PAUSE)
+            self._block(Wait(is_over, is_pause=True), _PAUSE)
+
+    def on_timeout(self, seconds: float) -> None:
+        """Reports that the caller has waited on its own for so long, in vain."""
+        if self.current() is self.main and self.has_free_threads():
+            self._note_uncounted(place())
+        elif self.current() is self.main:
+            self._rank.add_sleep(seconds, place())
+
+    def _note_uncounted(self, where: str) -> None:
+        self._rank.note(
+            f"a sleep or timeout ({where}) that may hold up the main thread takes no simulated time, since a thread "
+            "polls or runs on its own, as a logger's does; to simulate a delay, call time.sleep in the main thread"
+        )
 
     def read_clock(self) -> int:
         """Returns the rank's time in nanoseconds to the thread that has the turn, without binding it. Others get 0."""
@@ -299,6 +318,12 @@ class Turns:
                 raise
             if wait.is_ended_from_outside and not thread.why_free:
                 self._after_wait_for_outside(thread, self._advances != advances)
+            if thread is self.main:
+                where, self._uncounted = self._uncounted, ""
+                if where and not wait.is_ended_from_outside:
+                    self._note_uncounted(where)
+            elif not (thread.is_bound or thread.why_free or wait.is_pause) and wait.due <= thread.time:
+                thread.is_behind |= self._now() > wait.due + _ON_TIME
             could_continue = wait.work is not None or wait.due <= thread.time
             thread.is_late = thread is not self.main and could_continue and self._rank.computations != computations
             return not thread.why_free
@@ -353,19 +378,31 @@ class Turns:
             self._advances += 1
             self._rank.pause(max(0.0, wait.deadline - self._now()))
             return first
-        return first if self._wait_on_host(waiting, wait.deadline) else None
+        is_reproducible = not (self.has_free_threads() or any(other.is_pause for _, other in timed))
+        seconds = max(0.0, wait.deadline - (self._now() if first else 0.0))
+        if not self._wait_on_host(waiting, seconds) or first is None:
+            return None
+        if not is_reproducible:
+            self._uncounted = wait.place if seconds and not wait.is_pause else self._uncounted
+            for _, other in waiting:
+                other.deadline -= seconds
+        elif seconds:
+            self._rank.add_sleep(seconds, wait.place)
+            if first.is_behind:
+                self._rank.note(
+                    f"the main thread may wait longer than on a real cluster for a thread that sleeps ({wait.place}), "
+                    "since that thread can't continue while the main thread computes or communicates"
+                )
+        return first
 
-    def _wait_on_host(self, waiting: list[tuple[Thread, Wait]], deadline: float) -> bool:
-        """Lets only the host's time pass. Returns whether the deadline came before a free thread has ended a wait."""
-        if deadline == math.inf and self._has_bound_thread() and threading.active_count() <= len(self._threads):
+    def _wait_on_host(self, waiting: list[tuple[Thread, Wait]], seconds: float) -> bool:
+        """Lets the host's time pass. Returns whether all of it has, before a free thread or a signal ended a wait."""
+        if seconds == math.inf and self._has_bound_thread() and threading.active_count() <= len(self._threads):
             places = ", ".join(wait.place for _, wait in waiting)
             self._rank.fail(f"deadlock: the threads of rank {self._rank.number} wait for each other ({places})")
-        seconds = max(0.0, deadline - self._rank.time / 1e9)
         end = _monotonic() + seconds
         while self._holder is None and not any(wait.is_over() for _, wait in waiting):
             if (left := end - _monotonic()) <= 0:
-                for _, wait in waiting:
-                    wait.deadline -= seconds
                 return True
             is_released = any(wait.is_ended_from_outside for _, wait in waiting)  # or about to be
             _wait(self._changed, min(left, 1e-4 if is_released else 0.05))
@@ -391,7 +428,7 @@ class Turns:
         elif is_hopeless and (wait.is_over() or wait.work or wait.deadline < math.inf):  # an idle thread holds up none
             self._fail(
                 wait.place,
-                f"this thread has waited {watch.MAX_STUCK:.0f} s for another one, which is in a busy loop or has "
+                f"this thread has waited {waited:.0f} s for another one, which is in a busy loop or has "
                 "blocked outside Python's locks and queues; wait with join, an Event or a Queue",
             )
 

@@ -15,6 +15,7 @@ from consim.launcher.callers import is_own
 
 # Between two looks; until a thread that sends no message counts as stuck; and the same within a model or a data loader.
 LOOK, MAX_BUSY, MAX_STUCK = 1.0, 10.0, 60.0
+_PATIENCE = 10  # a thread that moves between functions is more likely to be working, and gets so many times as long
 
 _TRAINING = ("torch.nn.", "torch.autograd", "torch.optim.", "torch.utils.data.")
 
@@ -24,14 +25,15 @@ class Watch:
 
     Attributes:
         is_stuck: Whether the thread may be waiting for another one: it is blocked, or has long sent no message.
-        is_hopeless: Whether it has been blocked, or within one function of the program, for `MAX_STUCK`.
+        is_hopeless: Whether it has been blocked, or within one function of the program, for `MAX_STUCK`, or has
+            been outside models and data loaders for `_PATIENCE` times as long.
     """
 
     def __init__(self) -> None:
         self.is_stuck = self.is_hopeless = False
         self._state: Any = None
         self._code: Any = None
-        self._used = self._silent = self._in_place = 0.0
+        self._used = self._silent = self._in_place = self._outside = 0.0
 
     def look(self, ident: int, native_id: int, messages: int | None) -> None:
         """`messages` counts those of the rank, and is None while the rank is waiting for the coordinator."""
@@ -39,13 +41,16 @@ class Watch:
         used = time.clock_gettime(time.pthread_getcpuclockid(ident)) if frame else 0.0
         if messages is None or (ident, messages) != self._state:
             self._state, self.is_stuck, self._silent, self._in_place = (ident, messages), False, 0.0, 0.0
+            self._outside = 0.0
         else:
             is_asleep = not _is_runnable(native_id)
             is_blocked, seconds = is_asleep and used - self._used < LOOK / 500, LOOK if is_asleep else used - self._used
             is_in_place = is_blocked or (frame is not None and frame.f_code is self._code and is_own(frame))
             self._silent, self._in_place = self._silent + seconds, self._in_place + seconds if is_in_place else 0.0
-            self.is_stuck = self._silent >= MAX_STUCK if _is_training(frame) else is_blocked or self._silent > MAX_BUSY
-        self._used, self._code, self.is_hopeless = used, frame and frame.f_code, self._in_place >= MAX_STUCK
+            self._outside = 0.0 if (is_training := _is_training(frame)) else self._outside + seconds
+            self.is_stuck = self._silent >= MAX_STUCK if is_training else is_blocked or self._silent > MAX_BUSY
+        self._used, self._code = used, frame and frame.f_code
+        self.is_hopeless = max(self._in_place, self._outside / _PATIENCE) >= MAX_STUCK
 
 
 def _is_runnable(native_id: int) -> bool:
