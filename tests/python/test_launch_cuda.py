@@ -378,6 +378,23 @@ class Tensors(unittest.TestCase):
         torch.save([torch.ones(1024) for _ in range(8)], file := io.BytesIO())
         self.assertEqual(returned(body, nodes=1, cluster={}), [2 * 4096])
 
+    def test_what_is_computed_from_offloaded_tensors_is_no_device_memory(self):
+        def body(rank):
+            host = (weight := torch.ones(1024, device="cuda")).cpu()
+            host.grad = torch.zeros_like(host)
+            optimizers = [torch.optim.AdamW([host], foreach=one) for one in (False, True)]
+            for optimizer in optimizers:
+                optimizer.step()
+            kept = [host.clone(), copy.deepcopy(host.detach()), host.half(), host.to("cpu", torch.half), 1 - host]
+            kept += [host.new_ones(1024), torch.cat(kept[:2]).sort()]
+            peak, scalar = torch.cuda.max_memory_allocated(), host.sum()
+            kept += [torch.zeros_like(host, device="cuda"), scalar * weight, scalar * weight[0]]
+            return peak, torch.cuda.memory_allocated()
+
+        peak, allocated = returned(body, nodes=1, cluster={})[0]
+        self.assertIn(peak, (4096, 4096 + 2 * 512))  # PyTorch 2.8 names no device for Adam's step counters
+        self.assertEqual(allocated - peak, 2 * 4096 + 512)
+
 
 if __name__ == "__main__":
     unittest.main()

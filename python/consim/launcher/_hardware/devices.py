@@ -48,6 +48,7 @@ class Devices(torch.overrides.TorchFunctionMode):
             Tensor.to: self._to,
             Tensor.cpu: lambda _, x, *a, **k: self._move(HOST, x, lambda: x.cpu(*a, **k)),
             Tensor.cuda: self._cuda,
+            Tensor.__deepcopy__: self._deepcopy,
             gpu.parse_move: self._parse_move,
         }
 
@@ -139,6 +140,11 @@ class Devices(torch.overrides.TorchFunctionMode):
             raise RuntimeError(f"Tensor.cuda needs a CUDA device; found {device}")
         return self._to(Tensor.to, tensor, device, non_blocking=non_blocking, **kwargs)
 
+    def _deepcopy(self, function: Any, tensor: Tensor, memo: Any) -> Any:
+        if not self.uses_cuda:
+            return function(tensor, memo)
+        return self._copy_beside(tensor, lambda: self._run(function, (tensor, memo), {}))
+
     def _parse_move(self, function: Any, *args: Any, **kwargs: Any) -> Any:
         """Reads the arguments of `Module.to`. A build without CUDA wouldn't know that an integer names a GPU."""
         if args and isinstance(args[0], Tensor):
@@ -157,7 +163,7 @@ class Devices(torch.overrides.TorchFunctionMode):
         if place is None:
             return self._run(lambda _: move(), [tensor], {})  # type: ignore[no-any-return]
         if self._is_on_gpu(tensor) == (place != HOST):
-            return self._settled(move(), place)
+            return self._settled(move() if place != HOST else self._copy_beside(tensor, move), place)
         with self._uncounted():
             result = self._settled(move(), place)
         with without_function_modes():
@@ -171,6 +177,18 @@ class Devices(torch.overrides.TorchFunctionMode):
             if is_blocking:
                 rank.meter.wait_for_value()
         return result
+
+    def _copy_beside(self, tensor: Tensor, make: Callable[[], Tensor]) -> Tensor:
+        """Keeps the copy of an offloaded tensor on the host, where the counter couldn't tell from the operators."""
+        with without_function_modes():
+            is_offloaded = is_on_host(tensor)
+        if not is_offloaded:
+            return make()
+        with self._uncounted():
+            copy = make()
+        with without_function_modes():
+            put_on_host(copy)
+        return copy
 
     def _uncounted(self) -> contextlib.AbstractContextManager[Any]:
         rank = self._clock.rank

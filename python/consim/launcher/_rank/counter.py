@@ -18,7 +18,7 @@ from consim._torch import compat
 from consim.launcher._internals import compiler, dispatcher, gpu, training
 from consim.launcher._operators import costs
 from consim.launcher._rank.fusion import Fusion, Work, can_fuse
-from consim.launcher._rank.memory import Memory, is_on_host
+from consim.launcher._rank.memory import Memory, is_on_host, keep_on_host
 from consim.launcher._rank.regions import COMPILED, Regions
 
 if TYPE_CHECKING:
@@ -105,6 +105,9 @@ class Counter(operators.Counter):
         if _is_on_meta(result if isinstance(result, Tensor) else next(tensors_in((result, *args)), None)):
             return
         COMPILED.follow_recomputation()
+        first = args[0][0] if args and type(args[0]) is list and args[0] else args and args[0]
+        if isinstance(first, Tensor) and is_on_host(first) and kwargs.get("device") is None:
+            keep_on_host(list(tensors_in(args)), tensors_in([result]))
         if function in _BUCKET_COPIES and training.is_moving_gradients():
             for tensor in tensors_in(args):
                 self._fusion.keep(tensor)

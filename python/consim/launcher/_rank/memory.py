@@ -1,13 +1,13 @@
 """Tracks the memory of a rank's simulated device.
 
 A tensor's memory counts from the first counted operator that makes or reads it, until it is freed. Memory that the
-program has put on the host doesn't count. Neither do the allocator's cache, the workspaces of kernels, or CUDA itself.
-In compiled code, fusion.py decides which tensors take memory.
+program has put on the host doesn't count, nor does what it computes from such memory. Neither do the allocator's cache,
+the workspaces of kernels, or CUDA itself. In compiled code, fusion.py decides which tensors take memory.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import torch
@@ -26,6 +26,14 @@ def is_on_host(tensor: Tensor) -> bool:
 def put_on_host(tensor: Tensor) -> None:
     if compat.has_storage(tensor):
         compat.storage_of(tensor).is_on_host = True
+
+
+def keep_on_host(inputs: list[Tensor], outputs: Iterable[Tensor]) -> None:
+    """Puts an operator's new tensors on the host if its inputs are there. Scalars count only if all inputs are."""
+    if all(map(is_on_host, [one for one in inputs if one.dim()] or inputs)):
+        for tensor in outputs:
+            if share_of(tensor) is None:
+                put_on_host(tensor)
 
 
 def release(tensor: Tensor, copy: Tensor) -> None:
