@@ -271,6 +271,20 @@ class Generators(unittest.TestCase):
 
         self.assertEqual(returned(body, nodes=1), [[(1, {"cpu"}), (1, {"cuda:0"})]])
 
+    def test_the_high_bits_of_a_seed_matter(self):
+        def body(rank):
+            found = []
+            for seed in seeds:
+                torch.cuda.manual_seed(seed)
+                own = torch.Generator("cuda").manual_seed(seed)
+                assert torch.cuda.initial_seed() == own.clone_state().initial_seed() == seed
+                found += [tuple(torch.rand(4, device="cuda", generator=one).tolist()) for one in (None, own)]
+            return found
+
+        seeds = 5, 4, 1 << 32 | 5, 2 << 32 | 5, 1 << 63 | 5
+        found = returned(body, nodes=1)[0]
+        self.assertEqual((found[::2], len(set(found))), (found[1::2], len(seeds)))
+
     def test_every_operator_that_pytorch_tags_as_random_is_known(self):
         names = [one.removeprefix("aten::") for one in torch._C._dispatch_get_all_op_names() if "aten::" in one]
         operators = [

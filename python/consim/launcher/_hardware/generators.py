@@ -19,6 +19,7 @@ from consim.launcher._internals import driver, gpu
 
 CpuGenerator: Any = torch.Generator
 _OTHER_SEQUENCE = 0x5BD1E995  # a GPU and a CPU with the same seed draw unrelated numbers
+_SPREAD = 0x9E3779B1  # odd, so that different high bits give different products
 _USE_STATE = "use get_state and set_state"
 # The names of PyTorch's functions that may draw. TorchScript's are all named `__call__`.
 _RANDOM = re.compile(
@@ -39,13 +40,13 @@ class Generator(CpuGenerator):
 
     def manual_seed(self, seed: int) -> Any:
         super().manual_seed(seed)  # which checks it, and maps a negative one
-        return super().manual_seed(super().initial_seed() ^ _OTHER_SEQUENCE)
+        return super().manual_seed(_scrambled(super().initial_seed()))
 
     def initial_seed(self) -> int:
-        return int(super().initial_seed()) ^ _OTHER_SEQUENCE
+        return _scrambled(super().initial_seed())
 
     def seed(self) -> int:
-        return int(super().seed()) ^ _OTHER_SEQUENCE
+        return _scrambled(super().seed())
 
     def clone_state(self) -> Generator:
         copy = Generator()
@@ -59,6 +60,11 @@ class Generator(CpuGenerator):
     __copy__ = __deepcopy__
     get_offset = set_offset = driver.rejection("the offset of CUDA's generator", _USE_STATE)
     graphsafe_get_state = graphsafe_set_state = driver.rejection("the generators of CUDA graphs", _USE_STATE)
+
+
+def _scrambled(seed: int) -> int:
+    """Maps a GPU's seed to the CPU's and back. The CPU draws from the low 32 bits alone, so the high ones join them."""
+    return seed ^ _OTHER_SEQUENCE ^ ((seed >> 32) * _SPREAD & 0xFFFFFFFF)
 
 
 def may_draw(function: Any) -> bool:
