@@ -25,11 +25,12 @@ by_setting(torch.set_default_tensor_type, torch.cuda.FloatTensor, torch.FloatTen
 loaded("cuda"); loaded({"cpu": "cuda:0"}); loaded(lambda storage, location: storage.cuda()); torch.vmap(torch.sin)(gpu)
 torch.tensor([], device="cuda").set_(torch.UntypedStorage(4, device="cuda")); torch._foreach_add([gpu], 1)[0]
 gradient(gpu); in_hook(gpu); in_backward(gpu); saved(gpu); recomputed(gpu); in_bucket(gpu); state(gpu, "exp_avg")
-loaded(None, gpu); pickle.loads(pickle.dumps(gpu))
+loaded(None, gpu); pickle.loads(pickle.dumps(gpu)); gradient(gpu, torch.Tensor.cpu); torch.tensor(gpu)
+torch.as_tensor(gpu); by_default(lambda: torch.tensor([1]))
 sharded(); sharded().to_local(); (sharded() + 1).full_tensor()
 torch.jit.CompilationUnit("def f(x): return x + 1\\n").f(gpu); torch.func.grad(torch.sum)(gpu)
 """
-BEYOND_STAND_IN = "nn.LSTM(2, 2).cuda()(gpu)[1][0]; gpu.to_sparse()"  # it lacks their kernels
+BEYOND_STAND_IN = "nn.LSTM(2, 2).cuda()(gpu)[1][0]; gpu.to_sparse(); torch.from_dlpack(gpu)"  # it can't run them
 ON_HOST = """
 host; host + 1; early; early.exp(); torch.zeros(3); torch.Tensor(2); torch.from_numpy(array); torch.get_rng_state()
 gpu.cpu(); gpu.cpu() + 1; gpu.to("cpu"); gpu.to(host); gpu.type_as(host); gpu.type(torch.FloatTensor); host.pin_memory()
@@ -38,6 +39,8 @@ loaded(None); nn.Linear(2, 2).cuda().cpu().weight; next(iter(DataLoader(host, pi
 by_default(lambda: torch.ones(1, device="cpu")); torch.cuda.get_rng_state(); host.view_as(gpu)
 loaded("cpu", gpu); loaded({"cuda:0": "cpu"}, gpu); loaded(lambda storage, location: storage, gpu)
 gradient(host); in_hook(host); in_backward(host); saved(host); recomputed(host); sharded().to_local().cpu()
+gradient(host, torch.Tensor.cuda); gradient(host, lambda x: x.sin().t()[0].to(0, torch.half)); torch.from_dlpack(host)
+torch.tensor([gpu[0, 0], gpu[0, 1]]); torch.as_tensor([gpu.sum()])
 """
 
 
@@ -58,8 +61,8 @@ def loaded(map_location, x=None):
     return torch.load(io.BytesIO(file.getvalue()), map_location)
 
 
-def gradient(x):
-    (x := x.clone().requires_grad_()).exp().sum().backward()
+def gradient(x, move=lambda x: x):
+    move(x := x.clone().requires_grad_()).exp().sum().backward()
     return x.grad
 
 

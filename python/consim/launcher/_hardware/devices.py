@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 import torch
+import torch.utils.dlpack
 from torch import Tensor
 
 from consim.launcher._hardware import generators, placement
@@ -277,6 +278,7 @@ class OnCpu(Devices):
                 tensor.is_pinned: self._is_pinned,
                 tensor.record_stream: lambda *args, **kwargs: None,
                 **dict.fromkeys(gpu.WITH_LENGTHS, self._with_lengths),
+                **dict.fromkeys([torch.tensor, *_BORROWING], self._from_data),
             }
         )
 
@@ -286,6 +288,7 @@ class OnCpu(Devices):
         gpu.surround_callbacks(self._callback)
         gpu.place_outside_of_modes(self._in_place)
         gpu.trace_on_cpu()
+        wrap_everywhere(torch.utils.dlpack, "from_dlpack", self._from_dlpack)
         gpu.mark_saved_storages(placement.is_storage_on_gpu, lambda: f"cuda:{self.current}")
         for compiled in (torch.ScriptFunction, torch.ScriptMethod):
             wrap(compiled, "__call__", lambda call, *a, **k: self._run(call, a, k) if self.uses_cuda else call(*a, **k))
@@ -332,6 +335,30 @@ class OnCpu(Devices):
         )
         with without_function_modes():
             placement.pin(result)
+        return result
+
+    def _from_data(self, function: Any, *args: Any, **kwargs: Any) -> Any:
+        """A list gives a tensor on the host, even if its elements are on a GPU."""
+        if args and isinstance(args[0], (list, tuple)) and kwargs.get("device") is None:
+            function, args = functools.partial(function, args[0]), args[1:]
+        return self._create(function, args, kwargs)
+
+    def _from_dlpack(self, original: Callable[..., Tensor], ext_tensor: Any, **kwargs: Any) -> Tensor:
+        result = original(ext_tensor, **kwargs)
+        if isinstance(ext_tensor, Tensor) and kwargs.get("device") is None and self.uses_cuda:
+            with without_function_modes():
+                placement.put(result, placement.of(ext_tensor))
+        return result
+
+    def _move(self, place: int | None, tensor: Tensor, move: Callable[[], Tensor], is_blocking: bool = True) -> Tensor:
+        """Also moves the gradient back, since autograd sees only one device."""
+        result = super()._move(place, tensor, move, is_blocking)
+        if place is None or result is tensor or type(result) is not Tensor:
+            return result
+        with without_function_modes():
+            node = result.grad_fn
+        if node and (source := self._place_of_tensor(tensor)) not in (None, place):
+            node.register_hook(functools.partial(self._callback, _moved, "cpu" if source == HOST else source))
         return result
 
     def _settled(self, result: Tensor, place: int, is_borrowed: bool = False) -> Tensor:
@@ -425,3 +452,7 @@ class OnCpu(Devices):
     def _is_pinned(self, function: Any, tensor: Tensor, device: Any = None) -> bool:
         with without_function_modes():
             return placement.is_pinned(tensor)
+
+
+def _moved(device: Any, gradients: Any, _: Any) -> tuple[Tensor | None, ...]:
+    return tuple(one if one is None else one.to(device) for one in gradients)

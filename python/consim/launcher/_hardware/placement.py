@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from torch import Tensor
@@ -73,12 +73,14 @@ def is_storage_on_gpu(storage: Any) -> bool:
     return getattr(storage, _PLACE, HOST) != HOST
 
 
-def inherit(result: Any, arguments: Iterable[Any], settles: bool) -> None:
+def inherit(result: Any, arguments: Sequence[Any], settles: bool) -> None:
     """Puts the new tensors in the result of a call where its arguments are."""
     if new := _new_memory([result]):
         place = of_all(arguments, settles)  # first, since the result may be a view of an argument
-        for one in new if settles or place != HOST else ():
-            vars(one).setdefault(_PLACE, place)
+        # In a backward pass from a GPU, a tensor is on the host only if it was put there, so its results are too.
+        if settles or place != HOST or (_unseen.place != HOST and arguments and isinstance(arguments[0], Tensor)):
+            for one in new:
+                vars(one).setdefault(_PLACE, place)
 
 
 def _new_memory(values: Iterable[Any]) -> list[Any]:
