@@ -70,7 +70,7 @@ class Samples(unittest.TestCase):
                 consim.launch(lambda: outcomes(operators), {"topology": {"nodes": 1}, "cluster": cluster})
                 for cluster in ({"device": "h100-sxm5-80gb"}, {"step_time": "1 ms"})
             )
-        self.assertGreater(counted.nodes.peak_memory.iloc[0], 0)
+        self.assertGreater(counted.table("nodes").peak_memory.iloc[0], 0)
         counted, plain = (one.summary["return_values"][0] for one in (counted, plain))
         self.assertEqual([name for name in plain if counted[name] != plain[name]], [])
         errors = [isinstance(one, str) for ones in plain.values() for one in ones]
