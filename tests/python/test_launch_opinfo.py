@@ -13,6 +13,11 @@ from torch.utils._pytree import tree_leaves
 import consim
 
 SAMPLES = 12  # of each operator
+H100 = {"device": "h100-sxm5-80gb"}
+
+
+def dense(tensor):
+    return tensor.detach().to_dense().resolve_conj().resolve_neg().cpu().clone(memory_format=torch.contiguous_format)
 
 
 def digest(values):
@@ -20,27 +25,25 @@ def digest(values):
     parts = []
     for one in tree_leaves(values):
         if isinstance(one, torch.Tensor):
-            dense = one.detach().to_dense().resolve_conj().resolve_neg().cpu()
-            flat = dense.flatten().clone(memory_format=torch.contiguous_format)
-            one = one.dtype, one.shape, hashlib.sha256(flat.view(torch.uint8).numpy()).hexdigest()
+            one = one.dtype, one.shape, hashlib.sha256(dense(one).flatten().view(torch.uint8).numpy()).hexdigest()
         parts.append(repr(one))
     return parts
 
 
 def outcome(operator, sample):
-    """Returns the results of the forward and the backward pass, or the error."""
+    """Returns the digest of the results and the gradients, or the type of the error."""
     try:
         inputs = tree_leaves([sample.input, sample.args, sample.kwargs])
         results = operator(sample.input, *sample.args, **sample.kwargs)
-        found = digest(results)
+        found, gradients = digest(results), []
         inputs, outputs = (
             [x for x in one if getattr(x, "requires_grad", False)] for one in (inputs, tree_leaves(results))
         )
         if inputs and outputs:
-            found += digest(torch.autograd.grad(outputs, inputs, [one.detach() for one in outputs], allow_unused=True))
-        return found
+            gradients = torch.autograd.grad(outputs, inputs, [one.detach() for one in outputs], allow_unused=True)
+        return found, [None if one is None else dense(one) for one in gradients]
     except Exception as error:
-        return type(error).__name__
+        return type(error).__name__, []
 
 
 def outcomes(operators):
@@ -68,10 +71,16 @@ class Samples(unittest.TestCase):
             warnings.simplefilter("ignore")
             counted, plain = (
                 consim.launch(lambda: outcomes(operators), {"topology": {"nodes": 1}, "cluster": cluster})
-                for cluster in ({"device": "h100-sxm5-80gb"}, {"step_time": "1 ms"})
+                for cluster in (H100, {**H100, "step_time": "1 ms"})
             )
         self.assertGreater(counted.table("nodes").peak_memory.iloc[0], 0)
         counted, plain = (one.summary["return_values"][0] for one in (counted, plain))
-        self.assertEqual([name for name in plain if counted[name] != plain[name]], [])
-        errors = [isinstance(one, str) for ones in plain.values() for one in ones]
+        for name in filter(plain.get, plain):
+            with self.subTest(name):
+                (results, gradients), (expected, expected_gradients) = (zip(*one[name]) for one in (counted, plain))
+                self.assertEqual(results, expected)
+                # Under any dispatch mode, PyTorch differentiates prod, masked_fill and a few more by other formulas.
+                # They may round differently, by a few units in the last place of float32.
+                torch.testing.assert_close(gradients, expected_gradients, rtol=5e-7, atol=0, equal_nan=True)
+        errors = [isinstance(one, str) for ones in plain.values() for one, _ in ones]
         self.assertLess(sum(errors), 0.02 * len(errors))
