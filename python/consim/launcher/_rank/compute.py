@@ -5,20 +5,17 @@ from __future__ import annotations
 import contextlib
 import functools
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from torch import Tensor
 
-from consim._cost.operators import Call
 from consim._cost.unwritten import Unwritten
 from consim._torch import compat
 from consim.launcher._hardware.streams import Streams
 from consim.launcher._internals import dispatcher, gpu
-from consim.launcher._rank.counter import Counter, TimeOf
+from consim.launcher._rank.counter import Adjust, Counter, TimeOf
 from consim.launcher._rank.memory import Memory
-
-Adjust = Callable[[Call], None]
 
 
 class Meter:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 import torch
 from torch import Tensor
@@ -21,15 +21,22 @@ from consim.launcher._rank.fusion import Fusion, Work, can_fuse
 from consim.launcher._rank.memory import Memory, is_on_host, keep_on_host
 from consim.launcher._rank.regions import COMPILED, Regions
 
-if TYPE_CHECKING:
-    from consim.launcher._rank.compute import Adjust, CountedTime
-
+Adjust = Callable[[Call], None]
 TimeOf = Callable[[list[Call]], tuple[float, float]]  # the seconds of the host and of the device
 
 _CACHED_CALLS = 1 << 16
 _COPY, _CAST = torch.ops.aten.copy_.default, torch.ops.aten._to_copy.default
 _BUCKET_COPIES = {torch.ops.aten.mul.out, torch.ops.aten.div.out, _COPY}
 _UNDECLARED_VIEWS = ("aten::_unsafe_view", "aten::unsafe_split")
+
+
+class Meter(Protocol):
+    """Receives the times: compute.py."""
+
+    is_in_optimizer: bool
+
+    def add(self, host: float, device: float) -> None: ...
+    def wait_for_value(self) -> None: ...
 
 
 class Counter(operators.Counter):
@@ -39,7 +46,7 @@ class Counter(operators.Counter):
         hidden: The regions whose backward passes aren't counted.
     """
 
-    def __init__(self, meter: CountedTime, time_of: TimeOf, memory: Memory) -> None:
+    def __init__(self, meter: Meter, time_of: TimeOf, memory: Memory) -> None:
         super().__init__(torch.nn.Module())
         self._meter, self._time_of, self._memory = meter, time_of, memory
         self._costs: dict[Hashable, Any] = {}
