@@ -21,10 +21,10 @@ bool are_gpus_hidden() {
 
 bool has_nvidia_gpu() {
   if (are_gpus_hidden()) return false;
-  static void* const nvml = dlopen("libnvidia-ml.so.1", RTLD_LAZY | RTLD_LOCAL);
-  if (nvml == nullptr) return false;
-  const auto start = reinterpret_cast<int (*)()>(dlsym(nvml, "nvmlInit_v2"));
-  const auto count = reinterpret_cast<int (*)(unsigned*)>(dlsym(nvml, "nvmlDeviceGetCount_v2"));
+  static void* const kNvml = dlopen("libnvidia-ml.so.1", RTLD_LAZY | RTLD_LOCAL);
+  if (kNvml == nullptr) return false;
+  const auto start = reinterpret_cast<int (*)()>(dlsym(kNvml, "nvmlInit_v2"));
+  const auto count = reinterpret_cast<int (*)(unsigned*)>(dlsym(kNvml, "nvmlDeviceGetCount_v2"));
   unsigned gpus = 0;
   if (start != nullptr && count != nullptr && start() == 0 && count(&gpus) == 0) return gpus > 0;
   return access("/dev/nvidiactl", F_OK) == 0;  // NVML fails after an upgrade, until a reboot
