@@ -35,6 +35,7 @@ PYTHON_BLOCKS = {
     "README": (1, "tests/python/test_documentation.py"),
     "adding-an-algorithm": (5, "tests/python/test_documentation.py", "tests/install/test_own_algorithm.py"),
     "algorithms": (1, "tests/apps/test_attackers.py"),
+    "checkpoints": (1, "tests/python/test_documentation.py"),
     "consensus-study": (1, "tests/python/test_documentation.py"),
     "figures": (1, "tests/apps/test_export.py"),
     "language-models": (3, "tests/apps/test_text.py", "tests/python/test_other_tools.py"),

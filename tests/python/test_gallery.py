@@ -29,8 +29,10 @@ class Loop:
     def __init__(self, found: dict[str, Any], rule: Any, steps: int = 10, **keys: Any) -> None:
         task = found.get("task") or {name: found[name] for name in ("model", "loss", "train", "test")}
         keys = {**task.get("set", {}), **keys, "run.steps": steps, "output.models": "all"}
-        with reference.recorded_schedule() as self.schedule:
-            self.result = consim.run(found["scenario"], **{**task, "threads": 1, "set": keys}, rule=rule)
+        arguments = {**task, "threads": 1, "set": keys, "rule": rule}
+        with reference.recorded_schedule() as self.schedule:  # with kernels, an MLP's samples never reach Python
+            consim.run(found["scenario"], **arguments, kernels=False)
+        self.result = consim.run(found["scenario"], **arguments)
         self.loss, self.rate, train = task["loss"], self.result.steps.learning_rate[0], task["train"]
         self.data = train if isinstance(train, tuple) else [*map(torch.cat, zip(*(one.tensors for one in train)))]
         self.models = [copy.deepcopy(task["model"]) for _ in range(found["scenario"]["topology"]["nodes"])]
