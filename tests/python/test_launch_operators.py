@@ -349,6 +349,7 @@ class Times(unittest.TestCase):
     def test_each_costs_its_own_arithmetic_also_without_values(self):
         full, skipped = (run(large_calls, ARITHMETIC, **{"run.timing_only": one}) for one in (False, True))
         times, forms = full.summary["return_values"][0]
+        # Both runs count the same work, so only the subtraction of two float64 clock readings may round.
         assert_allclose(list(skipped.summary["return_values"][0][0].values()), list(times.values()), rtol=1e-9)
         self.assertEqual(skipped.summary["return_values"][0][1], forms)
         self.assertNotIn("unknown", "".join([*full.notes, *skipped.notes]))
@@ -376,4 +377,5 @@ class Times(unittest.TestCase):
 
         result = run(body, ARITHMETIC, **{"run.timing_only": True})
         self.assertIn("as if all had the maximum length", "".join(result.notes))
+        # The formula gives four seconds, and leaves out the microsecond that a reading of the clock takes.
         assert_allclose(result.summary["return_values"], 4 * 256**2 * 4 * 64 * 2 / 16e6, rtol=1e-4)

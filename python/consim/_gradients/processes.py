@@ -1,8 +1,8 @@
 """Computes gradients in worker processes.
 
 Python runs one thread at a time, and PyTorch has one random generator for all threads. So most models are faster
-in processes (parallelism.py). A process is forked with the model and the data in its memory. It maps the engine's large
-rows, and smaller ones are copied through shared memory. A node stays in one process."""
+in processes (_task/parallelism.py). A process is forked with the model and the data in its memory. It maps the engine's
+large rows, and smaller ones are copied through shared memory. A node stays in one process."""
 
 from __future__ import annotations
 
