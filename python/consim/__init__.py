@@ -9,6 +9,8 @@ Start with `help(consim.run)`.
 """
 
 import importlib
+import sys
+import warnings
 from typing import TYPE_CHECKING, Any
 
 from consim._engine import InputError, __version__
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
 __all__ = [
     "Calibration",
     "Callback",
+    "ConsimWarning",
     "Context",
     "Diff",
     "EarlyStopping",
@@ -79,6 +82,24 @@ __all__ = [
     "validate",
 ]
 
+
+class ConsimWarning(UserWarning):
+    """The category of all notes and warnings of consim, such as the note on a key without effect.
+
+    A filter changes only what is shown or raised. `Result.notes` has the notes of a run in any case.
+
+    Example:
+        >>> import warnings
+        >>> with warnings.catch_warnings():
+        ...     warnings.filterwarnings("ignore", category=consim.ConsimWarning)
+        ...     consim.run("quadratic-ring", kernels=False).notes
+        ['kernels has no effect, since quadratic objectives are computed by threads on the CPU']
+    """
+
+
+# Python reads -W and PYTHONWARNINGS before it can import installed packages, so it skips the options for this category.
+if _options := [one for one in sys.warnoptions if one.split(":")[2:3] == ["consim.ConsimWarning"]]:
+    vars(warnings)["_processoptions"](_options)
 
 # Submodules are imported on first use, because they import PyTorch, h5py and other large packages.
 _MODULES = {

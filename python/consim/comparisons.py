@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import pathlib
-import warnings
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Union
 
@@ -77,9 +76,9 @@ def table(results: Source | Iterable[Source], *values: str, over_seeds: bool = F
     early = [f"{name} ({how})" for name, how in zip(names, found["statuses"]) if how not in ("complete", "paused")]
     if early:
         some = "; ".join(early[:3])
-        warnings.warn(f"{len(early)} of {len(names)} rows are from incomplete runs: {some}", stacklevel=2)
+        warn_caller(f"{len(early)} of {len(names)} rows are from incomplete runs: {some}")
     for note in found["notes"]:
-        warnings.warn(note, stacklevel=2)
+        warn_caller(note)
     frame = pandas.DataFrame(found["rows"], index=None if over_seeds else pandas.Index(names, name="run"))
     for key in found["keys"]:
         with contextlib.suppress(ValueError, TypeError):  # a column of text

@@ -11,7 +11,6 @@ import pathlib
 import re
 import shutil
 import time
-import warnings
 import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -21,6 +20,7 @@ import numpy
 
 from consim import _engine
 from consim._output import display, metric_names, state_dicts
+from consim._output._notes import warn_caller
 from consim._output._result_file import opened as _open
 from consim._output._result_file import repaired_copy as _repaired_copy
 from consim._output._result_file import source as _source
@@ -60,7 +60,7 @@ def open_result(path: str | os.PathLike[str]) -> Result:
     if not os.path.exists(path):
         raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), os.fspath(path))
     if note := _engine.mixed_numerics([os.fspath(path)]):
-        warnings.warn(note, stacklevel=2)
+        warn_caller(note)
     return Result(path)
 
 

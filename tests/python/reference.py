@@ -81,7 +81,7 @@ def simulate(case, setup, **options):
         warnings.simplefilter("always")
         arguments = {"model": case.model, "loss": case.loss, "train": data, "test": data, "progress": False}
         result = consim.run(setup.scenario, **{**arguments, **options})
-    result.notes = [str(one.message) for one in caught if one.category is UserWarning]
+    result.notes = [str(one.message) for one in caught if issubclass(one.category, UserWarning)]
     return result
 
 

@@ -83,7 +83,7 @@ def python(function, *arguments, **keywords):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         value = function(*arguments, **keywords)
-    notes = [one for one in caught if one.category is UserWarning]
+    notes = [one for one in caught if issubclass(one.category, UserWarning)]
     assert all(one.filename == __file__ for one in notes), [one.filename for one in notes]
     return value, [str(one.message) for one in notes]
 
@@ -269,7 +269,7 @@ class OnScenarios(unittest.TestCase):
         with warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always")
             result = function()
-        notes = [str(one.message) for one in caught if one.category is UserWarning]
+        notes = [str(one.message) for one in caught if issubclass(one.category, UserWarning)]
         self.assertEqual(notes, notes_in(done.stderr))
         self.assertIn(note, "\n".join(notes))
         return json.loads(done.stdout) if "--json" in words else done.stdout, result

@@ -64,7 +64,7 @@ class Seeds(unittest.TestCase):
             warnings.simplefilter("always", UserWarning)
             done = consim.sweep(scenario, axes=axes or {"seed": [2, 3]}, output_dir=self.folder / name, **arguments)
         self.assertEqual(done.failures, {})
-        return done, [str(one.message) for one in caught if one.category is UserWarning]
+        return done, [str(one.message) for one in caught if issubclass(one.category, UserWarning)]
 
     def check(self, done):
         for seed in (2, 3):

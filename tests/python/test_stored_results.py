@@ -35,7 +35,7 @@ def command(*words):
 def with_warnings(function, *args, **kwargs):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", UserWarning)
-        return function(*args, **kwargs), [str(one.message) for one in caught if one.category is UserWarning]
+        return function(*args, **kwargs), [str(one.message) for one in caught if issubclass(one.category, UserWarning)]
 
 
 class StoredResults(unittest.TestCase):

@@ -31,7 +31,7 @@ def warned():
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         yield texts
-    texts += [str(one.message) for one in caught if one.category is UserWarning]
+    texts += [str(one.message) for one in caught if issubclass(one.category, UserWarning)]
 
 
 def pool():

@@ -8,7 +8,7 @@ import inspect
 import warnings
 from collections.abc import Iterator
 
-from consim import _engine
+from consim import ConsimWarning, _engine
 
 # The sink of the current run, and its warnings that a filter has turned into errors.
 _current: contextvars.ContextVar[tuple[_engine.Notes, list[Warning]] | None] = contextvars.ContextVar(
@@ -64,8 +64,8 @@ def opened(warns: bool = True) -> Iterator[_engine.Notes]:
 
 
 def warn_caller(text: str) -> None:
-    """Attributes the warning to the innermost caller outside consim."""
+    """Issues a `ConsimWarning`, and attributes it to the innermost caller outside consim."""
     frame, level = inspect.currentframe(), 1
     while frame and frame.f_globals.get("__name__", "").partition(".")[0] in ("consim", "contextlib"):
         frame, level = frame.f_back, level + 1
-    warnings.warn(text, stacklevel=level)
+    warnings.warn(text, ConsimWarning, stacklevel=level)

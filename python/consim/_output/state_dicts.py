@@ -5,12 +5,13 @@ those of `named_parameters()` and `named_buffers()`, with the markers below for 
 
 from __future__ import annotations
 
-import warnings
 import weakref
 from collections.abc import Mapping
 from typing import Any
 
 import numpy
+
+from consim._output._notes import warn_caller
 
 LOSS = "(loss)"  # the first component of names that belong to the loss module
 ATTRIBUTE = "@"  # precedes the name of a plain attribute, which no state dict has
@@ -43,7 +44,7 @@ def of_model(arrays: Mapping[str, Any], template: Template | None) -> dict[str, 
             stored.update(_tensors({name: numpy.asarray(arrays[typed + WIDE].sum(-1, numpy.float64))}))
     if any(key.endswith("_extra_state") for key in template.stored_as) and any(ATTRIBUTE in name for name in arrays):
         changed = ", ".join(name.partition(ATTRIBUTE)[0] for name in arrays if ATTRIBUTE in name)
-        warnings.warn(f"the state dict has the initial get_extra_state(), but training changed {changed}", stacklevel=3)
+        warn_caller(f"the state dict has the initial get_extra_state(), but training changed {changed}")
     return {
         key: _as_type(stored[name], template.dtypes[key]) if name in stored else _copy(template.constants[key])
         for key, name in template.stored_as.items()

@@ -7,7 +7,6 @@ import functools
 import inspect
 import math
 import types
-import warnings
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -16,6 +15,7 @@ import torch
 from torch import Tensor
 
 from consim import _engine
+from consim._output._notes import warn_caller
 from consim._state.snapshot import same_bits
 from consim._torch import torch_state
 from consim._torch.nested import tensors_in
@@ -64,10 +64,9 @@ class Call:
         reads = len(inputs) - writes
         for k in range(reads, len(inputs)):
             if rows[k]._version == 0 and (name := _rebound(getattr(self._function, "__code__", None), self._place + k)):
-                warnings.warn(
+                warn_caller(
                     f"rule: the function {self.name} of out.call assigns to {name}, which changes no variable; "
-                    f"use {name}.copy_(…)",
-                    stacklevel=1,
+                    f"use {name}.copy_(…)"
                 )
         if [one.data_ptr() for one in tensors_in(arguments)] != addresses:
             self._fail("replaces a tensor; change it in place, as with .copy_(…)")
