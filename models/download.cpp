@@ -66,11 +66,14 @@ void check_certificate_file(const std::string& address) {
 
 /// Parses Retry-After, which is a number of seconds or a date. Returns 0 for anything else.
 seconds requested_delay(const std::string& retry_after) {
-  std::tm date{};
-  std::istringstream text(retry_after);
-  text.imbue(std::locale::classic());
-  if (text >> std::get_time(&date, "%a, %d %b %Y %H:%M:%S"))
-    return seconds(::timegm(&date) - std::time(nullptr));
+  // RFC 9110, 5.6.7, has three formats of dates.
+  for (const char* format :
+       {"%a, %d %b %Y %H:%M:%S", "%A, %d-%b-%y %H:%M:%S", "%a %b %d %H:%M:%S %Y"}) {
+    std::tm date{};
+    std::istringstream text(retry_after);
+    text.imbue(std::locale::classic());
+    if (text >> std::get_time(&date, format)) return seconds(::timegm(&date) - std::time(nullptr));
+  }
   return seconds(std::strtoll(retry_after.c_str(), nullptr, 10));
 }
 

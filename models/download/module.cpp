@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/errors.h"
 #include "models/download.h"
@@ -52,6 +53,18 @@ std::optional<std::string> certificates() {
   return std::nullopt;
 }
 
+// Keeps the value of Retry-After in the last response, since CURLINFO_RETRY_AFTER reports at most
+// six hours in newer versions of libcurl.
+std::size_t read_header(char* data, std::size_t, std::size_t size, void* retry_after) {
+  constexpr std::string_view kName = "Retry-After:";
+  const std::string_view line(data, size);
+  std::string& value = *static_cast<std::string*>(retry_after);
+  if (line.starts_with("HTTP/")) value.clear();  // the status line of another response
+  if (size >= kName.size() && curl_strnequal(data, kName.data(), kName.size()) != 0)
+    value = line.substr(kName.size());
+  return size;
+}
+
 class Transfer {
  public:
   explicit Transfer(const Download& what)
@@ -64,6 +77,8 @@ class Transfer {
     set(CURLOPT_LOW_SPEED_TIME, 60L);
     set(CURLOPT_NOSIGNAL, 1L);
     set(CURLOPT_ERRORBUFFER, message_.data());
+    set(CURLOPT_HEADERFUNCTION, read_header);
+    set(CURLOPT_HEADERDATA, &retry_after_);
     set(CURLOPT_USERAGENT, "consim/" CONSIM_VERSION);
     if (const auto file = certificates()) set(CURLOPT_CAINFO, file->c_str());
   }
@@ -99,13 +114,12 @@ class Transfer {
       attempt.error += "; SSL_CERT_FILE can name the certificates to trust";
     attempt.is_network_error = std::ranges::find(kNetworkErrors, code) != kNetworkErrors.end();
     long status = 0;
-    curl_off_t length = -1, delay = 0;
+    curl_off_t length = -1;
     curl_easy_getinfo(handle_.get(), CURLINFO_RESPONSE_CODE, &status);
     curl_easy_getinfo(handle_.get(), CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
-    curl_easy_getinfo(handle_.get(), CURLINFO_RETRY_AFTER, &delay);
     attempt.status = static_cast<int>(status);
     attempt.has_length = length >= 0;
-    attempt.retry_after = std::to_string(delay);
+    attempt.retry_after = retry_after_;
     return attempt;
   }
 
@@ -118,6 +132,7 @@ class Transfer {
   const Download& what_;
   std::unique_ptr<CURL, void (*)(CURL*)> handle_;
   std::array<char, CURL_ERROR_SIZE> message_{};
+  std::string retry_after_;
 };
 
 DownloadAttempt fetch(const Download& what) {

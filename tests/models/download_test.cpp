@@ -194,6 +194,17 @@ BOOST_AUTO_TEST_CASE(the_server_may_ask_for_a_longer_delay) {
           {busy("40"), busy("1"), busy("soon"), busy("Sun, 06 Nov 1994 08:49:37 GMT"), {}}) == "");
   BOOST_TEST((test.delays == Delays{40, 2, 4, 8}));
   BOOST_TEST(Case().fetch_from({busy("86400")}).find("asks to wait 86400 s") != std::string::npos);
+  for (const char* date : {"Sat, 06 Nov 2060 08:49:37 GMT", "Saturday, 06-Nov-60 08:49:37 GMT",
+                           "Sat Nov  6 08:49:37 2060"})
+    BOOST_TEST(Case().fetch_from({busy(date)}).find("asks to wait") != std::string::npos, date);
+}
+
+BOOST_AUTO_TEST_CASE(only_the_last_response_sets_the_delay_and_its_header_may_be_lowercase) {
+  Case test;
+  const Behaviour moved = refuses("307 Moved\r\nLocation: /other.bin\r\nRetry-After: 50");
+  BOOST_TEST(test.fetch_from(
+                 {moved, refuses("503 Busy"), refuses("503 Busy\r\nretry-after:30"), {}}) == "");
+  BOOST_TEST((test.delays == Delays{1, 30}));
 }
 
 BOOST_AUTO_TEST_CASE(a_permanent_refusal_is_not_retried) {
