@@ -195,6 +195,8 @@ class PausedBy5e45d5a9(program.ProgramTest):
 class PausedRuns:
     """Tests of the releases with run identities. tests/python/test_released.py resumes the runs of custom models."""
 
+    HAS_FIXED_TIMES = True
+
     def setUp(self):
         super().setUp()
         self.stored = program.unpack_released(self.REVISION, self.folder)
@@ -225,9 +227,10 @@ class PausedRuns:
     def test_paused_runs_of_a_model_from_both_builds_end_like_the_uninterrupted_one(self):
         status, steps, simulated, *others = self.recorded["native-paused.h5"]
         [test_loss] = (line for line in others if line.startswith("test loss"))
+        expected = {status, steps, simulated} if self.HAS_FIXED_TIMES else {status, steps}
         for name in ("native-paused.h5", "pip-paused.h5"):
             with self.subTest(name):
-                self.assertEqual({status, steps, simulated} - set(self.resume(name)), set())
+                self.assertEqual(expected - set(self.resume(name)), set())
                 with h5py.File(self.stored / name) as file:
                     # Other kernels and CPUs round differently: the two builds' own runs end 0.003 apart.
                     self.assertAlmostEqual(file["evaluations/test_loss"][-1], float(test_loss.split()[-1]), delta=0.01)
@@ -248,6 +251,10 @@ class PausedByE62740f4(PausedRuns, program.ProgramTest):
     def test_its_result_has_the_explanation_that_the_release_gave(self):
         explained = lines_of(self.run_ok("explain", self.stored / "sites.h5").stdout)
         self.assertEqual(set(self.recorded["sites.h5"]) - set(explained), set())
+
+
+class PausedBy2a4a539e(PausedRuns, program.ProgramTest):
+    REVISION, RESULTS, HAS_FIXED_TIMES = "2a4a539e", 14, False
 
 
 if __name__ == "__main__":

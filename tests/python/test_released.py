@@ -2,8 +2,10 @@
 
 import contextlib
 import io
+import json
 import os
 import pathlib
+import re
 import runpy
 import subprocess
 import sys
@@ -133,6 +135,38 @@ class ReleaseE62740f4(unittest.TestCase):
                 # Losses have four decimals. These smooth models don't amplify another CPU's rounding beyond the last.
                 self.assertAlmostEqual(float(found.pop(2)), float(expected.pop(2)), delta=2e-4)
             self.assertEqual(found, expected)
+
+
+class Release2a4a539e(unittest.TestCase):
+    @current
+    def test_its_program_resumes_the_paused_runs_and_extends_the_study(self):
+        enter_archive(self, "2a4a539e")
+        finished = {path: path.read_bytes() for path in pathlib.Path("study").glob("*.h5")}
+        stored_arms = json.loads(pathlib.Path("study/study.json").read_text())["arms"]
+        paused = {}
+        for name in ("own-rule.h5", "hooks.h5"):
+            result = consim.open_result(name)
+            paused[name] = result.attributes["created"], result.steps
+        done = subprocess.run([sys.executable, "program.py"], capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+        self.assertEqual([path.read_bytes() == stored for path, stored in finished.items()], [True] * 6)
+        arms = {arm["name"]: arm["values"] for arm in json.loads(pathlib.Path("study/study.json").read_text())["arms"]}
+        for stored in stored_arms:  # the test losses of two seeds, to which the program adds a third
+            self.assertEqual(arms[stored["name"]][:-1], stored["values"])
+        for name, (created, first_rows) in paused.items():
+            resumed = consim.open_result(name)
+            self.assertEqual(resumed.attributes["created"], created, name)  # it didn't start over
+            self.assertTrue(resumed.steps[first_rows.columns][: len(first_rows)].equals(first_rows), name)
+
+        recorded = pathlib.Path("told.txt").read_text().split("== ")[1].partition("\n")[2]  # it has no times
+        decimal = re.compile(r"-?\d+\.\d+")
+        self.assertEqual(decimal.sub("#", done.stdout).split(), decimal.sub("#", recorded).split())
+        for found, expected in zip(decimal.findall(done.stdout), decimal.findall(recorded)):
+            # The program rounds to three or four decimals. These smooth models don't amplify the rounding errors of
+            # another CPU's kernels that far, but a value near a tie may move by one in its last decimal.
+            places = max(3, len(expected.partition(".")[2]))
+            self.assertAlmostEqual(float(found), float(expected), delta=1.5 * 10**-places, msg=done.stdout)
 
 
 if __name__ == "__main__":
