@@ -1,7 +1,8 @@
-"""The `consim` command as pip installs it.
+"""The `consim` command as pip installs it, and the engine's plugins.
 
 The engine implements the command. This module supplies the parts that other Python packages already provide, which
-keeps the wheel small: PyTorch, downloads, subword tokenization, and conversion of figures to PDF and PNG."""
+keeps the wheel small: PyTorch, downloads, subword tokenization, and conversion of figures to PDF and PNG.
+python/engine/program.cpp calls them by name, for the command and for the package's functions alike."""
 
 from __future__ import annotations
 
@@ -39,9 +40,8 @@ def main() -> int:
     for number in (signal.SIGINT, signal.SIGPIPE):  # replace Python's handlers by the defaults
         if number == signal.SIGPIPE or signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, signal.SIG_DFL)
-    parts = SimpleNamespace(**{part.__name__: part for part in _PARTS})
     with _until_exit:
-        return _engine.main([b"consim", *map(os.fsencode, sys.argv[1:])], [sys.executable, "-c", _START], parts)
+        return _engine.main([b"consim", *map(os.fsencode, sys.argv[1:])], [sys.executable, "-c", _START])
 
 
 @functools.cache
@@ -75,6 +75,7 @@ def torch_version() -> str:
 
 
 def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **settings: Any) -> Any:
+    """Creates a built-in model for the command. The package's functions have their own options: `runs.Runners`."""
     import_torch()
     from consim import built_in
     from consim._torch import torch_state
@@ -243,20 +244,3 @@ def _vl_convert() -> Any:
             "PDF and PNG figures need a package that is missing; run pip install vl-convert-python, or write SVG"
         ) from None
     return vl_convert
-
-
-_PARTS = (
-    fork_with_pytorch,
-    usable_gpus,
-    torch_version,
-    make_task,
-    benchmark,
-    write_script,
-    fetch,
-    md5_of,
-    subword_method,
-    learn_subwords,
-    split_into_subwords,
-    to_pdf,
-    to_png,
-)

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "analysis/svg_module.h"
+#include "apps/mpi/mpi_module.h"
 #include "apps/program.h"
 #include "base/errors.h"
 #include "base/files.h"
@@ -20,27 +21,36 @@
 #include "python/engine/data.h"
 #include "python/engine/values.h"
 #include "run/resume/numerics.h"
+#include "scenarios/loading/examples.h"
 
 namespace consim::python {
 namespace {
 
-nb::handle g_parts;  // valid while the command runs
-
 std::string consim_version() { return run::program_version(); }
 
-base::InputError as_input_error(const nb::python_error& error) {
-  return base::InputError(base::Problem{.what = nb::cast<std::string>(nb::str(error.value()))});
+// Requires the GIL.
+nb::object function_named(const char* part) {
+  return nb::module_::import_("consim.program").attr(part);
 }
 
-// Calls a function of `g_parts`, and converts its exceptions to InputError.
+// The command reports every exception as invalid input. A Python caller gets the other ones, such
+// as KeyboardInterrupt, as they are. Call it in a handler, with the GIL.
+[[noreturn]] void rethrow(const nb::python_error& error) {
+  if (base::g_front_end == base::FrontEnd::kPython &&
+      !error.matches(nb::module_::import_("consim").attr("InputError")))
+    throw;
+  throw base::InputError(base::Problem{.what = nb::cast<std::string>(nb::str(error.value()))});
+}
+
+// Calls a function of python/consim/program.py, from any thread.
 template <class Result, class... Arguments>
 Result from_python(const char* part, Arguments&&... arguments) {
   const nb::gil_scoped_acquire lock;
   try {
-    const nb::object result = g_parts.attr(part)(std::forward<Arguments>(arguments)...);
+    const nb::object result = function_named(part)(std::forward<Arguments>(arguments)...);
     if constexpr (!std::is_void_v<Result>) return nb::cast<Result>(result);
   } catch (const nb::python_error& error) {
-    throw as_input_error(error);
+    rethrow(error);
   }
 }
 
@@ -63,9 +73,9 @@ const models::TorchModule kTorch = {
         [](const models::NetworkLearnerConfig& config, models::Dataset data) {
           const nb::gil_scoped_acquire lock;
           try {
-            return make_built_in(g_parts.attr("make_task"), config, std::move(data));
+            return make_built_in(function_named("make_task"), config, std::move(data));
           } catch (const nb::python_error& error) {
-            throw as_input_error(error);
+            rethrow(error);
           }
         },
     .write_script = write_script,
@@ -126,12 +136,21 @@ const analysis::SvgModule kSvgModule = {
     .to_png = [](const std::string& svg) { return converted("to_png", svg); },
 };
 
-int run_program(std::vector<std::string> words, std::vector<std::string> itself, nb::handle parts) {
-  g_parts = parts;
-  models::provide_module("consim_torch_module", &kTorch);
-  models::provide_module("consim_download_module", &kDownloads);
-  models::provide_module("consim_subwords_module", &kSubwords);
-  models::provide_module("consim_svg_module", &kSvgModule);
+// The pip build has no MPI, and installing it wouldn't help.
+const apps::MpiModule kWithoutMpi = {
+    .consim_version = consim_version,
+    .begin = []() -> apps::Rank {
+      throw base::InputError(base::Problem{
+          .what = "consim run was started as one of several MPI processes, but only the native "
+                  "build can distribute one run (docs/install.md)",
+          .allowed = "start a single process, or share the runs of a sweep with consim batch"});
+    },
+    .end = nullptr,
+    .send = nullptr,
+    .receive = nullptr,
+};
+
+int run_program(std::vector<std::string> words, std::vector<std::string> itself) {
   apps::own_program() = {.file = itself[0], .words = std::move(itself), .fork_with_pytorch = [] {
                            return from_python<int>("fork_with_pytorch");
                          }};
@@ -152,15 +171,21 @@ int run_program(std::vector<std::string> words, std::vector<std::string> itself,
 
 void bind_program(nb::module_& module) {
   using namespace nb::literals;
+  models::provide_module("consim_torch_module", &kTorch);
+  models::provide_module("consim_download_module", &kDownloads);
+  models::provide_module("consim_subwords_module", &kSubwords);
+  models::provide_module("consim_svg_module", &kSvgModule);
+  models::provide_module("consim_mpi_module", &kWithoutMpi);
+  module.def("example_names", &scenarios::example_names);
   module.def(
       "main",
-      [](const std::vector<nb::bytes>& encoded, std::vector<std::string> itself, nb::handle parts) {
+      [](const std::vector<nb::bytes>& encoded, std::vector<std::string> itself) {
         std::vector<std::string> words;  // file names needn't be UTF-8
         words.reserve(encoded.size());
         for (const nb::bytes& word : encoded) words.emplace_back(word.c_str(), word.size());
-        return run_program(std::move(words), std::move(itself), parts);
+        return run_program(std::move(words), std::move(itself));
       },
-      "words"_a, "itself"_a, "parts"_a);
+      "words"_a, "itself"_a);
 }
 
 }  // namespace consim::python

@@ -1,9 +1,10 @@
 // The `consim` command that pip installs, which runs inside the Python package.
 //
-//   code = _engine.main([b"consim", b"run", b"ring.toml"], ["python3", "-m", "consim"], parts)
+//   code = _engine.main([b"consim", b"run", b"ring.toml"], ["python3", "-m", "consim"])
 //
-// The native build loads optional features from shared libraries. Here `parts`, the module
-// python/consim/program.py, provides them: PyTorch, downloads, subword tokenizers, and PDF and PNG.
+// The native build loads optional features from shared libraries (models/module_file.h). Here
+// python/consim/program.py provides them: PyTorch, downloads, subword tokenizers, and PDF and PNG.
+// Importing the engine registers them, so the package's functions have them too.
 #pragma once
 
 #include <nanobind/nanobind.h>
