@@ -156,7 +156,7 @@ def output_bytes(outputs: Any) -> int:
     seen: set[Any] = {None, *pending}
     saved = 0
     for node in pending:
-        if type(node).__name__.startswith("LogSoftmaxBackward"):
+        if type(node).__name__ == "LogSoftmaxBackward0":
             saved += _bytes(node._saved_result)  # type: ignore[attr-defined]
         else:
             following = {one for one, _ in node.next_functions} - seen
