@@ -399,6 +399,7 @@ class Learner {
   /// Returns the number of workers for a run with this many threads. Workers beyond one per node
   /// only speed up evaluations, which isn't worth a copy of a model with 2^23 parameters or more.
   int workers_for(int threads) const {
+    if (needs_calling_thread()) return 1;
     const int workers = std::max(1, threads / threads_per_gradient());
     const bool is_costly = layout().dimension >= (1 << 23) && worker_rows(2) > 0;
     return is_costly ? std::min(workers, nodes()) : workers;
@@ -417,6 +418,9 @@ class Learner {
   virtual std::unique_ptr<LearnerWorker> make_worker() const = 0;
   /// Returns a backend for the store's rows (backend.h), or null to run each task on the host.
   virtual std::shared_ptr<Backend> make_backend(Store&, const BackendOptions&) const { return {}; }
+  /// Whether a single worker, on the thread that executes the run, has to compute everything. A
+  /// model whose steps have side effects needs this.
+  virtual bool needs_calling_thread() const { return false; }
 };
 
 inline std::int64_t LearnerWorker::sample_gradient(std::int64_t part, ConstRow, ConstRow, Row) {
