@@ -10,7 +10,6 @@ import os
 import shutil
 import sys
 import tempfile
-import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Union
 
@@ -139,10 +138,10 @@ def run(
         set: Scenario keys to override, such as `{"topology.nodes": 32}`.
         output: Path of the result file. By default, a temporary file that is deleted with the returned object.
         threads: The number of cores that compute gradients; by default all that are available. Results don't depend on
-            it. Each worker takes `workload.threads_per_gradient` of them, and is a thread or, in a long run or for a
-            model that draws random numbers, a process. -1 means all cores, -2 all but one, and so on.
-        processes: A number of workers, counted like `threads`, that are all processes. False keeps all workers in the
-            calling process, for steps that write to your own objects.
+            it. Each worker takes `workload.threads_per_gradient` of them, and is a thread or a process. Code that may
+            have side effects gets a single worker. -1 means all cores, -2 all but one, and so on.
+        processes: A number of workers, counted like `threads`, that are all processes, whatever your code does; True
+            means all cores. With False, all workers are threads of the calling process, whatever your code does.
         device: The device that computes gradients: `"cpu"`, `"cuda"`, `"cuda:1"`, or `"auto"` for a GPU if available.
             It is the current CUDA device during the run; `"cuda"` and `"auto"` keep the caller's.
         backend: Where the nodes' state is kept, updated and mixed: `"device"`, `"host"`, or `"auto"` for the device
@@ -175,6 +174,7 @@ def run(
     work = Work.of(locals())
     with signals.deferred(), _notes.opened() as notes:
         given, file = read(scenario)
+        output = output or None
         if resume and output is None and file and _engine.is_result_file(file):
             output = file
         folder = None if output is not None else tempfile.mkdtemp(prefix="consim-")
@@ -273,7 +273,10 @@ class Work:
         from consim._task.task import Options
 
         counts = self.workers, self.threads or 0
-        return Options(_in_processes(self), self.backend, bool(self.kernels), *counts, bool(self.callbacks))
+        companions = {"callbacks": tuple(self.callbacks or ()), "rule": self.rule}
+        return Options(
+            _in_processes(self), self.backend, bool(self.kernels), *counts, self.processes is None, companions
+        )
 
     @property
     def workers(self) -> int:
@@ -284,14 +287,14 @@ class Work:
 
 def _checked_count(name: str, given: Any) -> int | None:
     """Returns a number of threads or processes as an int within the limit, or None for the default."""
-    if not given:
-        return None
+    if not given or given is True:
+        return -1 if given else None
     try:
         count = operator.index(given)
     except TypeError:
         raise _engine.InputError(f"{name}: found {given!r}; expected an integer, or -1 for all cores") from None
     if count > _MAX_WORKERS:
-        warnings.warn(f"{name}: found {count}; using the limit of {_MAX_WORKERS}", stacklevel=4)
+        _notes.warn_caller(f"{name}: found {count}; using the limit of {_MAX_WORKERS}")
     return min(count, _MAX_WORKERS)
 
 

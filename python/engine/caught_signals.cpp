@@ -16,6 +16,7 @@ std::array<struct sigaction, base::kStopSignals.size()> g_before;
 
 std::atomic<bool> g_stop = false;
 std::atomic<bool> g_is_requested = false;
+std::atomic<bool> g_is_abandoned = false;
 std::atomic<int> g_caught = 0;
 std::atomic<std::int64_t> g_time = 0;
 
@@ -30,13 +31,23 @@ void restore() {
   }
 }
 
+// Python's handler can't run while a step waits in a system call that the kernel restarts.
+void let_ctrl_c_interrupt_calls() {
+  struct sigaction action{};
+  sigaction(SIGINT, nullptr, &action);
+  action.sa_flags &= ~SA_RESTART;
+  if (action.sa_handler == on_signal) sigaction(SIGINT, &action, nullptr);
+}
+
 void on_signal(int signal) {
   const std::int64_t now = base::monotonic_nanoseconds();
   if (g_caught == 0) {
     g_time = now;
     g_caught = signal;
     g_stop = true;
+    let_ctrl_c_interrupt_calls();
   } else if (base::is_second_request(g_time, now)) {
+    if (signal == SIGINT) g_is_abandoned = true;
     restore();
     std::raise(signal);
   }
@@ -67,7 +78,8 @@ CaughtSignals::~CaughtSignals() {
   const std::scoped_lock lock(g_mutex);
   if (--g_runs > 0) return;
   restore();
-  if (g_caught != 0) std::raise(g_caught);
+  const bool has_raised_ctrl_c = g_is_abandoned.exchange(false);
+  if (g_caught != 0 && !(g_caught == SIGINT && has_raised_ctrl_c)) std::raise(g_caught);
 }
 
 const std::atomic<bool>* CaughtSignals::stop() { return &g_stop; }
@@ -85,6 +97,9 @@ bool CaughtSignals::is_pending() {
 void bind_signals(nanobind::module_& module) {
   using namespace nanobind::literals;
   module.def("signal_is_pending", &CaughtSignals::is_pending);
+  module.def(
+      "runs_are_abandoned", [] { return g_is_abandoned.load(); },
+      "Returns whether a second Ctrl-C has asked the current runs to end without a checkpoint.");
   module.def("request_stop", &CaughtSignals::request_stop, "is_requested"_a);
   module.def("replace_signal_handler", &replace_signal_handler, "number"_a, "handler"_a);
 }

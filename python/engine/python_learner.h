@@ -44,6 +44,7 @@ class PythonLearner final : public models::ModelLearner {
   int threads_per_gradient() const override {
     return info_.device == "cpu" ? config().threads_per_gradient : 1;
   }
+  bool needs_calling_thread() const override { return info_.needs_calling_thread; }
   std::int64_t worker_rows(int workers) const override;
   sim::StepWork work() const override;
   bool had_fingerprint(std::uint64_t fingerprint) const override {

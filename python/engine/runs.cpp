@@ -72,6 +72,10 @@ run::RunSummary execute_resolved(const ResolvedRun& resolved, run::RunOptions op
   return summary;
 } catch (const base::InputError& error) {
   throw for_python(error);
+} catch (...) {
+  // A pending KeyboardInterrupt would otherwise interrupt the caller's cleanup.
+  if (PyErr_CheckSignals() != 0) throw nb::python_error();
+  throw;
 }
 
 run::Forecast estimate_resolved(const ResolvedRun& resolved, const run::RunOptions& options) try {

@@ -83,6 +83,11 @@ class PerNode(UserSamples):
     def __len__(self) -> int:
         return int(self._ends[-1])
 
+    @property
+    def contents(self) -> tuple[Any, ...]:
+        loaded = [*self._pinned.values(), *(one for one, _ in self._cache.values())]
+        return self.source if callable(self.source) else None, *(one.contents for one in loaded)
+
     @functools.cached_property
     def reach(self) -> reach.Reach:
         parts = [self.source] if callable(self.source) else self.source

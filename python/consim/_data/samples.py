@@ -18,7 +18,7 @@ from torch.utils import data as torch_data
 from consim import _engine
 from consim._data import collation
 from consim._state import reach
-from consim._torch.nested import each
+from consim._torch.nested import each, tensors_in
 from consim._torch.transfers import upload
 
 
@@ -56,6 +56,11 @@ class Samples(ABC):
     @abstractmethod
     def batch(self, indices: Tensor, place: Place | None = None) -> Any:
         """Returns the collated samples. If `place` is given, they are augmented with it as the seed."""
+
+    @property
+    def contents(self) -> tuple[Any, ...]:
+        """The user's objects from which it reads."""
+        return tuple(tensors_in(vars(self)))
 
     def read(self, indices: Tensor, place: Place | None = None) -> Any:
         """Returns the batch, or with `collate` the list of its samples."""
@@ -169,6 +174,10 @@ class Items(UserSamples):
 
     def __len__(self) -> int:
         return len(self.dataset)
+
+    @property
+    def contents(self) -> tuple[Any, ...]:
+        return self.dataset, self.collate_fn
 
     @functools.cached_property
     def reach(self) -> reach.Reach:

@@ -153,7 +153,9 @@ class Evaluator(Runner):
                     norm.momentum = None if is_step else 1.0  # type: ignore[assignment]
                 if norms:
                     objective = self.objective(replica)
-                    objective.outputs(self._pair(objective, self._batches.augmented(samples, (0, part)))[0])
+                    with torch_state.plain_modes(torch.get_num_threads()):  # no batch is read under autocast
+                        inputs = self._pair(objective, self._batches.augmented(samples, (0, part)))[0]
+                    objective.outputs(inputs)
                 return replica.state.current(rows.state), replica.state.columns(norms)
 
         state, parts = self._on_copy(rows, seed, work)

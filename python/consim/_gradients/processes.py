@@ -2,12 +2,14 @@
 
 Python runs one thread at a time, and PyTorch has one random generator for all threads. So most models are faster
 in processes (_task/parallelism.py). A process is forked with the model and the data in its memory. It maps the engine's
-large rows, and smaller ones are copied through shared memory. A node stays in one process."""
+large rows, and smaller ones are copied through shared memory. A node stays in one process. It may get its batches
+from the calling process (remote_samples.py)."""
 
 from __future__ import annotations
 
 import atexit
 import contextlib
+import faulthandler
 import fcntl
 import functools
 import gc
@@ -17,14 +19,16 @@ import multiprocessing
 import operator
 import os
 import pickle
+import re
 import signal
 import socket
 import stat
 import threading
+import time
 import traceback
 import warnings
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from multiprocessing import reduction
 from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
@@ -33,17 +37,23 @@ from typing import Any, Protocol
 import numpy
 import torch
 
+from consim import _engine
+from consim._data.samples import Samples
+from consim._gradients import remote_samples
 from consim._gradients.evaluator import keep_averaged
+from consim._gradients.watchdog import Frames, Watchdog
 from consim._gradients.worker import Worker
 from consim._output import step_values
 from consim._state import mapped_rows
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
 from consim._torch import signals, torch_state
+from consim._torch.precision import Precision
 
 _forking = threading.Lock()
 _ends: set[Connection] = set()  # this process's ends of the pipes to all workers
 _START_TIMEOUTS = (2.0, 10.0, 60.0)  # in seconds, for successive attempts
+_WRITE_STACK = signal.SIGRTMAX  # makes a worker write its stack to a file
 
 
 @atexit.register
@@ -82,14 +92,26 @@ def _main(connection: Connection, target: Callable[..., None], arguments: tuple[
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)  # the parent handles these
     signals.leave_to_parent()
+    _end_with_parent()
     connection.send("started")
     target(connection, *arguments)
+
+
+def _end_with_parent() -> None:
+    """Makes the kernel kill this process, even if it is blocked, when the parent's end of a pipe is closed."""
+    if parent := multiprocessing.parent_process():
+        with contextlib.suppress(OSError):
+            fcntl.fcntl(parent.sentinel, fcntl.F_SETOWN, os.getpid())
+            fcntl.fcntl(parent.sentinel, fcntl.F_SETSIG, signal.SIGKILL)
+            fcntl.fcntl(parent.sentinel, fcntl.F_SETFL, os.O_ASYNC)
 
 
 def _receive(process: BaseProcess, connection: Connection) -> Any:
     try:
         return pickle.loads(connection.recv_bytes())
     except (EOFError, OSError):
+        if _engine.runs_are_abandoned():
+            raise KeyboardInterrupt from None
         process.join(5)
         raise RuntimeError(
             f"a worker process ended with exit code {process.exitcode}; "
@@ -102,6 +124,7 @@ def _stop(process: BaseProcess, connection: Connection, timeout: float = 1) -> N
     connection.close()
     process.join(timeout)
     process.kill()
+    process.join(5)
 
 
 def start_autograd() -> None:
@@ -165,8 +188,12 @@ class Training(Protocol):
     """The parts of a training.Training that a worker process needs."""
 
     evaluated: list[Rows] | None
+    precision: Precision
+    read_by_caller: Mapping[str, Samples]
     replicas: Replicas
+    shared_generators: list[Any]
     threads_per_gradient: int
+    watchdog: Watchdog
 
     def make_local_worker(self) -> Worker: ...
 
@@ -190,6 +217,9 @@ class Pool:
         with self._lock:
             index = next(i for i in itertools.count() if i not in self._workers)
             return self._workers.setdefault(index, ProcessWorker(self, index))
+
+    def started(self) -> list[Process]:
+        return list(self._processes.values())
 
     def close(self) -> None:
         while self._processes:
@@ -225,9 +255,31 @@ class Process:
         first = training.replicas.first
         self._rows: Any = Rows(_shared(first.size), _shared(first.state.size), _shared(first.size))
         self._common, self._lock = training.replicas.common, threading.Lock()
+        self._training, self._is_computing = training, False
+        self._stack = os.memfd_create("consim-stack")
+        weakref.finalize(self, os.close, self._stack)
         with self._common.turn:  # no replica may be active in the fork
-            self._process, self._connection = _start(_serve, training, self._rows)
+            self._process, self._connection = _start(_serve, training, self._rows, self._stack)
         self.close = weakref.finalize(self, _stop_own, os.getpid(), self._process, self._connection)
+
+    def cpu_seconds(self) -> float | None:
+        with contextlib.suppress(OSError), open(f"/proc/{self._process.pid}/stat", "rb") as file:
+            ticks = sum(map(int, file.read().rpartition(b")")[2].split()[11:15]))
+            return ticks / os.sysconf("SC_CLK_TCK") if self._is_computing else None
+        return None
+
+    def frames(self) -> Frames:
+        begin = os.fstat(self._stack).st_size
+        with contextlib.suppress(OSError):
+            if self._process.pid and self.close.alive:
+                os.kill(self._process.pid, _WRITE_STACK)
+        time.sleep(0.5)
+        threads = os.pread(self._stack, 1 << 20, begin).decode(errors="replace").split("\n\n")
+        text = next((one for one in threads if _answer_calls.__name__ in one), threads[0])
+        return [(file, int(line), name) for file, line, name in re.findall(r'File "(.*)", line (\d+) in (.*)', text)]
+
+    def abandon(self) -> None:
+        self._process.kill()
 
     def __getattr__(self, method: str) -> Callable[..., Any]:
         return functools.partial(self.call, f"nodes.{method}")
@@ -244,7 +296,11 @@ class Process:
             with contextlib.suppress(OSError):  # _receive reports why the process is gone
                 self._connection.send_bytes(pickle.dumps(request))
                 _send_files(self._connection, [one.descriptor for one in places.values()])
-            answer, error, notes, unread, names = _receive(self._process, self._connection)
+            try:
+                answer, error, notes, unread, names = self._reply()
+            except KeyboardInterrupt:  # the process is in the middle of a call, so it can't take another
+                self.abandon()
+                raise
             for i in _WRITTEN.get(method, ()) if error is None else ():
                 if i not in places:
                     first[i][:] = self._rows[i]
@@ -255,6 +311,21 @@ class Process:
         if error is not None:
             raise error
         return answer
+
+    def _reply(self) -> Any:
+        """Waits for the reply to a call, and meanwhile reads the batches that the process asks for."""
+        training = self._training
+        server = remote_samples.Server(training.read_by_caller, training.shared_generators, training.precision)
+        while True:
+            self._is_computing = True
+            message = _receive(self._process, self._connection)
+            self._is_computing = False
+            if not isinstance(message, remote_samples.Request):
+                answer, error, *rest = message
+                return answer, error and (server.error or error), *rest
+            batch = training.watchdog.call(server.answer, message)
+            with contextlib.suppress(OSError):
+                self._connection.send_bytes(batch)
 
 
 _READS_OUT = ("hessian_product", "nodes.update")
@@ -274,10 +345,11 @@ def _stop_own(parent: int, process: BaseProcess, connection: Connection) -> None
         _stop(process, connection)
 
 
-def _serve(connection: Connection, training: Training, rows: Rows) -> None:
-    """Serves calls until the pipe is closed, which also happens if the parent dies."""
+def _serve(connection: Connection, training: Training, rows: Rows, stack: int) -> None:
+    """Serves calls until the pipe is closed."""
+    faulthandler.register(_WRITE_STACK, stack)
     gc.freeze()  # a collection would write to the parent's objects, and so copy their pages
-    _detach_files()
+    _detach_files(but=stack)
     mapped_rows.forget_engine()
     step_values.is_worker_process = True
     training.replicas.common.turn = contextlib.nullcontext()
@@ -291,6 +363,11 @@ def _serve(connection: Connection, training: Training, rows: Rows) -> None:
 
 
 def _answer_calls(training: Training, connection: Connection, rows: Rows) -> None:
+    def ask(request: remote_samples.Request) -> Any:
+        connection.send_bytes(remote_samples.pickled(request))
+        return pickle.loads(connection.recv_bytes())
+
+    remote_samples.redirect(training.read_by_caller, training.shared_generators, ask)
     worker, notes = training.make_local_worker(), training.replicas.findings.notes
     names = training.replicas.findings.value_names.seen
     while True:
@@ -319,7 +396,7 @@ def _rows_of_call(shared: Any, places: dict[int, mapped_rows.Place], mappings: c
     return Rows(*fields)
 
 
-def _detach_files() -> None:
+def _detach_files(but: int) -> None:
     """Forked processes share the position in each open file, so one's seek would disturb another's read.
 
     Each readable file is reopened at its position. Lock files are closed, so that their locks end with the parent."""
@@ -330,7 +407,7 @@ def _detach_files() -> None:
             is_readable = flags & os.O_ACCMODE != os.O_WRONLY and stat.S_ISREG(os.fstat(descriptor).st_mode)
             if os.readlink(path).endswith(".lock"):
                 os.close(descriptor)
-            elif descriptor > 2 and is_readable:
+            elif descriptor > 2 and descriptor != but and is_readable:
                 own = os.open(path, flags & (os.O_ACCMODE | os.O_APPEND))
                 os.lseek(own, os.lseek(descriptor, 0, os.SEEK_CUR), os.SEEK_SET)
                 os.dup2(own, descriptor, os.get_inheritable(descriptor))

@@ -25,7 +25,7 @@ def checked(metrics: Any) -> dict[str, Any]:
         raise _engine.InputError(f'metrics: found {type(metrics).__name__}; expected a dict, such as {{"f1": f1}}')
     for name, metric in metrics.items():
         metric_names.check(name)
-        if isinstance(metric, type) or not (_accumulates(metric) or callable(metric)):
+        if isinstance(metric, type) or not (accumulates(metric) or callable(metric)):
             raise _engine.InputError(
                 f"metrics: {name} is {metric!r}; expected a function of (outputs, targets), or an object with reset, "
                 "update and compute"
@@ -38,8 +38,8 @@ class Meter:
 
     def __init__(self, metrics: Mapping[str, Any], note: Callable[[str], None]) -> None:
         self._note = note
-        self._metrics = {name: _on_cpu(one) if _accumulates(one) else one for name, one in metrics.items()}
-        self._objects = {name: one for name, one in self._metrics.items() if _accumulates(one)}
+        self._metrics = {name: _on_cpu(one) if accumulates(one) else one for name, one in metrics.items()}
+        self._objects = {name: one for name, one in self._metrics.items() if accumulates(one)}
         self._batches: list[tuple[Any, Any]] = []
         self._failed: set[str] = set()
         self._has_diverged = False
@@ -90,7 +90,7 @@ class Meter:
             self._note(f"metrics: {name} is NaN where the outputs aren't finite, since it raised {cause}")
 
 
-def _accumulates(metric: Any) -> bool:
+def accumulates(metric: Any) -> bool:
     return all(callable(getattr(metric, name, None)) for name in ("reset", "update", "compute"))
 
 

@@ -27,6 +27,7 @@ class Findings:
     computes_loss: bool = False  # the model's outputs include its loss, as those of Hugging Face models do
     output_bytes: int = 0  # size of the model's outputs for one sample
     fastest_step: tuple[float, int] = (math.inf, 1)  # its CPU time in seconds, and its batch size
+    fastest_read: float = math.inf  # the seconds that reading such a batch takes
     value_names: Names = dataclasses.field(default_factory=Names)  # those that steps return or log
     notes: list[str] = dataclasses.field(default_factory=list)
     reported: int = 0  # the number of notes that the engine has taken

@@ -33,8 +33,6 @@ class Guards:
         self._iterators = [(slot, one, position(one)) for slot, one in outside.iterators]
         self._set_by_callbacks: set[str] = set()
         self._names = outside.names | of_optimizer.names
-        # Writes to a handle or to a NumPy array go unnoticed.
-        self.has_blind_spots = any(one.has_handles or one.arrays for one in (outside, of_optimizer))
         self.is_trial, self._process = True, os.getpid()
 
     def shared_changes(self) -> tuple[list[str], list[str]]:
@@ -57,7 +55,7 @@ class Guards:
                 self._findings.note(_SHARED.format("a step", name))
         for name in (names + [one.name for one in changes])[:1] if os.getpid() != self._process else ():
             if name not in self._set_by_callbacks:
-                self._findings.note(f"a step changes {name} only in a worker process; pass processes=False")
+                self._findings.note(f"a step changes {name} only in a worker process; pass threads=1")
 
     def after_update(self) -> None:
         for one in self.of_optimizer.changes():

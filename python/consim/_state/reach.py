@@ -32,10 +32,10 @@ MISSING: Any = type("Missing", (), {})()  # the value of a key that a container 
 WHOLE: Any = type("Whole", (), {})()  # the key of a container whose length changes
 MAX_ITEMS = 10_000  # larger containers hold data and aren't searched
 
-_GENERATORS = (torch.Generator, numpy.random.Generator, numpy.random.RandomState, random.Random)
+GENERATORS = (torch.Generator, numpy.random.Generator, numpy.random.RandomState, random.Random)
 _NAMESPACES = (types.SimpleNamespace, argparse.Namespace)
 _REGISTRIES = ("_parameters", "_buffers", "_modules")
-_PLAIN = (type(None), bool, int, float, complex, str, bytes, numpy.generic, torch.dtype, torch.device, enum.Enum)
+PLAIN = (type(None), bool, int, float, complex, str, bytes, numpy.generic, torch.dtype, torch.device, enum.Enum)
 
 
 class Places:
@@ -131,20 +131,10 @@ class Reach:
         self.modules: dict[str, nn.Module] = {}
         self.code: list[Any] = []  # functions and classes; an inside search leaves them to the outside one
         self.names: set[Any] = set()  # the names and constants in the code that an outside search has read
-        self.files: list[tuple[Slot, Any]] = []
         self.refers_to_inside = False
         self._inside = inside
         self._seen: dict[int, Any] = {}
         self._in_library = False
-
-    @property
-    def has_handles(self) -> bool:
-        """Whether it may have objects that don't work in a forked process, such as a writer or a connection."""
-        return bool(self.files or self.opaque)
-
-    @property
-    def has_user_code(self) -> bool:
-        return any(not is_library(one) for one in self.code)
 
     @functools.cached_property
     def named_tensors(self) -> dict[str, tuple[Slot, Tensor]]:
@@ -178,7 +168,7 @@ class Reach:
             self._add_code(type(module))
 
     def add(self, value: Any, slot: Slot) -> None:
-        if isinstance(value, _PLAIN):
+        if isinstance(value, PLAIN):
             return
         if isinstance(value, (tuple, frozenset)):
             for item in value if len(value) <= MAX_ITEMS else ():
@@ -220,15 +210,13 @@ class Reach:
                 if value.flags.writeable and not isinstance(value, numpy.memmap):
                     self.tensors.append((slot, torch.from_numpy(value)))
                     self.arrays.add(id(self.tensors[-1][1]))
-        elif isinstance(value, _GENERATORS):
+        elif isinstance(value, GENERATORS):
             self.generators.append(value)
         elif isinstance(value, nn.Module):
             self.modules[slot.name] = value
             self.refers_to_inside |= any(id(one) in self._inside._seen for one in value.modules())  # type: ignore[union-attr]
         elif isinstance(value, Iterator) and is_library(type(value)):
-            if hasattr(value, "write"):  # a log file
-                self.files.append((slot, value))
-            else:
+            if not hasattr(value, "write"):  # which a log file has
                 self.iterators.append((slot, value))
                 self.opaque.append((slot, value))
         elif not isinstance(value, types.ModuleType):
@@ -242,7 +230,7 @@ class Reach:
             self.opaque.append((slot, value))
             return
         was_in_library, self._in_library = self._in_library, not is_own
-        for holder in _fields(value):
+        for holder in fields_of(value):
             self._add_container(Container(slot.name, holder, slot.container.module))
         self._in_library = was_in_library
         self._add_code(kind)
@@ -258,7 +246,7 @@ class Reach:
                     name = f"{container.name}.{key}" if container.name else key
                     self._seen[id(value)] = self.objects[unique_name(name, self.objects)] = value
                     self.containers.append(Container(name, value, container.module))
-            elif not (isinstance(value, _PLAIN) or (container.is_registry and isinstance(value, nn.Module))):
+            elif not (isinstance(value, PLAIN) or (container.is_registry and isinstance(value, nn.Module))):
                 self.add(value, Slot(container, key))
 
     def _add_code(self, code: Any) -> None:
@@ -379,7 +367,7 @@ def _is_third_party(kind: type) -> bool:
     return is_installed(file) and kind.__module__.partition(".")[0] not in ("torch", "numpy", "consim")
 
 
-def _fields(value: Any) -> Iterator[Any]:
+def fields_of(value: Any) -> Iterator[Any]:
     """An object's `__dict__` and its `__slots__`."""
     if isinstance(getattr(value, "__dict__", None), dict):
         yield vars(value)

@@ -1,73 +1,127 @@
-"""Chooses between worker threads and worker processes. Both give bitwise the same results, so timings may decide.
+"""Decides where the user's code runs: on the calling thread, in worker threads or in worker processes.
 
 Threads share Python's lock, which even a step of ResNet-20 holds for a tenth of its time, and PyTorch's random
 generator. A process costs a fork, and then less in each step than the lock does. But it has its own copy of all
-objects, so code that may communicate through one keeps its threads."""
+objects, and lacks the threads behind writers and pools. So unless the user chooses with `processes=`:
+
+* Code that may have side effects gets a single worker, on the calling thread.
+* Otherwise all kinds of workers give bitwise the same results, and timings may decide.
+* A dataset that isn't self-contained is read in the calling process, whichever workers compute."""
 
 from __future__ import annotations
 
-import inspect
+import concurrent.futures
+import dataclasses
 import time
+from collections.abc import Mapping
+from typing import Any
 
-from consim._data.samples import UserSamples
-from consim._gradients import processes
+import torch
+
+from consim._data.samples import Samples, UserSamples, bytes_of
+from consim._gradients import processes, remote_samples
 from consim._gradients.runner import Setup
 from consim._gradients.worker import Worker
+from consim._loss.custom_metrics import accumulates
 from consim._state import reach
-from consim._state.replicas import Replicas
+from consim._state.footprint import Footprint
+from consim._state.replicas import Replicas, lock_of
+from consim._state.snapshot import Containers
 from consim._task.task import Task
-from consim._torch import compat
+from consim._torch import compat, torch_state
+from consim._torch.nested import as_containers, tensors_in
 
 _SECONDS_PER_WORKER = 1.0  # of computation; a fork and its first step take about a tenth of that
 
 
-def needs_processes(replicas: Replicas) -> bool:
-    """Whether threads would have to take turns for whole steps."""
-    findings, guards = replicas.findings, replicas.guards
-    take_turns = findings.draws or findings.attribute_bytes or replicas.is_borrowed
-    if not take_turns or not processes.can_train_in_forks():
-        return False
-    shared = [one.name for one in guards.of_optimizer.changes()]
-    for name in shared or ([] if findings.draws else sum(guards.shared_changes(), [])):
-        findings.note(
-            f"threads take turns, so that all steps can update {name}; with processes=… they run in parallel, and "
-            "each process updates only its own copy"
-        )
-        return False
-    return True
+@dataclasses.dataclass(frozen=True)
+class Limits:
+    """What the user's code rules out, with the reasons. By default it rules out nothing."""
+
+    side_effect: str = ""  # requires a single worker
+    is_certain: bool = False  # whether worker processes would lose it, instead of just being unproven
+    interference: str = ""  # a change by a callback or a rule, which requires a single worker too
+    reading: str = ""  # requires that the calling process reads the sets `read_by_caller`
+    read_by_caller: Mapping[str, Samples] = dataclasses.field(default_factory=dict)
+    allows_forks: bool = True
+
+    @property
+    def one_worker(self) -> str:
+        return self.side_effect or self.interference
 
 
-def is_self_contained(task: Task, replicas: Replicas) -> bool:
-    """Whether the user's code refers to nothing through which it could pass values on without a note."""
-    guards, modules = replicas.guards, replicas.first.inside.modules.values()
-    datasets = [one.reach for one in task.data.sets.values() if isinstance(one, UserSamples)]
-    metrics = map(reach.of_dataset, task.metrics.values())
-    return not (
-        guards.has_blind_spots
-        or any(guards.shared_changes())
-        or any(guards.of_optimizer.changes())
-        or any(one.has_handles or one.has_user_code for one in (*datasets, *metrics))
-        or any(map(compat.is_compiled, modules))  # each process would compile it again
+def limits_of(task: Task, training: Setup, companions: Mapping[str, Any]) -> Limits:
+    """Examines a custom model after its trial steps. `companions` are the callbacks and the rule."""
+    guards = training.replicas.guards
+    own = {"model": task.model, "the loss": reach.loss_module(task.loss)}
+    own.update({f"the metric {name}": one for name, one in task.metrics.items() if accumulates(one)})
+    shared = {task.objective.argument: task.loss, "optimizer": task.optimizer and task.optimizer.optimizer}
+    with lock_of(task.model):
+        code = Footprint({**shared, **task.metrics, "a global hook": compat.global_hooks()}, own)
+        data = {name: Footprint({name: one.contents}, {}, code) for name, one in task.data.sets.items()}
+        others = Footprint(companions, {}, code)
+    changed = [*sum(guards.shared_changes(), []), *(one.name for one in guards.of_optimizer.changes())]
+    certain = [f"a step changes {name}" for name in changed] + [f"a step may change {name}" for name in code.changes()]
+    effects = certain + [f"a step uses {name}" for name in code.foreign]
+    interference = [name for reader in (code, *data.values()) for name in others.changes(reader)]
+    reading, read_by_caller, allows_forks = [], {}, True
+    for name, found in data.items():
+        samples = task.data.sets[name]
+        effects += [f"reading {name} may change {one}" for one in found.changes(code)]
+        reasons = [f"{name} uses {one}" for one in found.foreign] + [f"{one} may change" for one in found.changes()]
+        if isinstance(samples, UserSamples) and (reasons or found.updates_in_place):
+            effect, can_send = _try_reading(samples, training)
+            effects += [f"{name} {one}" for one in (effect, found.has_output and "may write to a file") if one]
+            reading += reasons
+            read_by_caller.update({name: samples} if reasons else {})
+            allows_forks &= can_send or not reasons
+    return Limits(
+        next(iter(effects), ""),
+        bool(certain or code.has_handles),
+        next((f"a callback or the rule may change {name}" for name in interference), ""),
+        next(iter(reading), ""),
+        {name: one for name, one in task.data.sets.items() if any(one is other for other in read_by_caller.values())},
+        allows_forks and not (effects or interference),
     )
 
 
-def note_lost_output(task: Task, replicas: Replicas) -> None:
-    """Names a file of the step, or an empty container of a metric function, that processes would fill in vain."""
-    names = [slot.name for slot, file in replicas.outside.files if getattr(file, "mode", "w") not in ("r", "rb")]
-    for function in filter(inspect.isfunction, task.metrics.values()):
-        containers = reach.of_dataset(function).containers
-        names += [one.name for one in containers if len(one.holder) == 0 and type(one.holder) is not reach.Places]
-    for name in names[:1]:
-        replicas.findings.note(f"what worker processes write to {name} may be lost; pass processes=False to keep it")
+def _try_reading(samples: UserSamples, training: Setup) -> tuple[str, bool]:
+    """Reads a sample twice. Returns what requires a single worker, if anything, and whether batches can be pickled."""
+
+    def read() -> Any:
+        with training.precision.step(), torch_state.seeded(1, generators=training.shared_generators):
+            return samples.batch(torch.zeros(1, dtype=torch.int64, device="cpu"))
+
+    def contents(batch: Any) -> list[bytes]:
+        return [bytes(bytes_of(one)) for one in tensors_in(as_containers(batch))]
+
+    try:
+        with samples.unopened(), concurrent.futures.ThreadPoolExecutor(1) as thread:
+            first, before = contents(read()), Containers(samples.reach.containers)  # a cache is now filled
+            second = thread.submit(read).result()
+            changed = [one.name for one in before.changes()]
+    except Exception as error:  # the run reports it if the calling thread gets it too
+        return f"raises {type(error).__name__} in another thread", False
+    if changed or contents(second) != first:
+        return f"changes {changed[0] if changed else 'its samples'} whenever it is read", False
+    try:
+        return "", bool(remote_samples.pickled(second))
+    except Exception:
+        return "", False
 
 
-def benefits_from_processes(training: Setup, steps_per_worker: float, batch_size: int) -> bool:
-    """Whether the run is long enough to repay the forks."""
+def take_turns(replicas: Replicas) -> bool:
+    """Whether threads would have to take turns for whole steps."""
+    return bool(replicas.findings.draws or replicas.findings.attribute_bytes or replicas.is_borrowed)
+
+
+def is_long(training: Setup, steps_per_worker: float, batch_size: int) -> bool:
+    """Whether the run is long enough to repay forks."""
     needed = _SECONDS_PER_WORKER / max(steps_per_worker, 1e-9)
     seconds, samples = training.replicas.findings.fastest_step
     if seconds < needed <= seconds * batch_size / samples:  # the trial's smaller batch leaves it open
         seconds = _time_of_step(training, batch_size)
-    return seconds >= needed and processes.can_train_in_forks()
+    return seconds >= needed
 
 
 def _time_of_step(training: Setup, batch_size: int) -> float:
@@ -76,3 +130,36 @@ def _time_of_step(training: Setup, batch_size: int) -> float:
         begin = time.thread_time()
         worker.trial_step(rows, 1, batch, replica)
         return time.thread_time() - begin
+
+
+def note_on_speed(limits: Limits, replicas: Replicas, workers: int, steps: float, can_fork: bool) -> str:
+    """Returns what `processes=` would gain and change for `steps` steps in all, or "" if the limits cost little."""
+    step, read = replicas.findings.fastest_step[0], replicas.findings.fastest_read
+    is_serial = bool(limits.one_worker) or (take_turns(replicas) and not limits.allows_forks)
+    serial = step + read if is_serial else read * bool(limits.reading)
+    gain = serial * workers / (step + read)
+    if gain < 1.5 or steps * serial < _SECONDS_PER_WORKER * workers:
+        return ""
+    cause = f"one worker computes all steps, since {limits.one_worker or limits.reading}"
+    if not is_serial:
+        cause = f"the calling process reads one batch at a time, since {limits.reading}"
+    ways = []
+    if can_fork and processes.can_train_in_forks():
+        ways.append(
+            f"processes={workers} could be up to {gain:.0f} times as fast, but each process has its own copy of your "
+            "objects, so changes to them are lost, and their threads and connections may hang"
+        )
+    if is_serial and not take_turns(replicas):
+        ways.append(f"processes=False runs {workers} threads, whose steps overlap and come in any order")
+    return "; ".join([cause, *ways]) if ways else ""
+
+
+def note_on_choice(limits: Limits, in_processes: bool) -> str:
+    """Returns what is lost with the workers that the user has asked for, or ""."""
+    if limits.interference:
+        return (
+            f"{limits.interference}, which parallel workers don't see in time; threads=1 without processes avoids that"
+        )
+    if in_processes and limits.is_certain:
+        return f"{limits.side_effect}, but each worker process has its own copy; without processes=, nothing is lost"
+    return ""

@@ -79,7 +79,8 @@ class Options:
     allows_kernels: bool = True
     threads: int | None = None  # the cores, if known; with `in_processes`, the number of processes
     requested_threads: int = 0  # the argument `threads`, if it was given
-    has_callbacks: bool = False
+    is_automatic: bool = True  # whether the argument `processes` is missing
+    companions: dict[str, Any] = dataclasses.field(default_factory=dict)  # the callbacks and the rule, by argument
 
 
 def _check_parameters(model: Any) -> None:

@@ -38,6 +38,7 @@ from consim._data.samples import UserSamples
 from consim._gradients import kernels, processes
 from consim._gradients.nodes import LocalNodes, Nodes
 from consim._gradients.plain_mlp import PlainMlp
+from consim._gradients.watchdog import Delegated, Watchdog
 from consim._gradients.worker import Worker
 from consim._state import node_state, reach
 from consim._state.client_state import ClientState
@@ -47,7 +48,7 @@ from consim._state.replica import Rows
 from consim._state.replicas import Replicas
 from consim._task import model_info, parallelism, timing, trial
 from consim._task.task import Options, Task
-from consim._torch import heap, torch_state
+from consim._torch import compat, heap, torch_state
 from consim._torch.precision import Precision
 from consim._updates.optimizers import Optimizer
 
@@ -64,6 +65,7 @@ class Plan:
     uses_kernels: bool
     batching: choice.Batching | None
     in_processes: bool  # whether even a short run has worker processes
+    limits: parallelism.Limits = dataclasses.field(default_factory=parallelism.Limits)
 
 
 class Runner:
@@ -83,6 +85,7 @@ class Runner:
         self.evaluated: list[Rows] | None = None  # a list receives the averaged model of each evaluation
         self.is_parallel = False
         self.pools: weakref.WeakSet[processes.Pool] = weakref.WeakSet()
+        self._watchdog: Watchdog | None = None
         self._cleanup = contextlib.ExitStack()
 
     def start(self, **settings: Any) -> Training | timing.Timing:
@@ -115,6 +118,13 @@ class Runner:
         notes = list(self.findings.notes)
         self.findings.reported = len(notes)
         return notes + self.findings.value_names.notes()
+
+    @property
+    def watchdog(self) -> Watchdog:
+        if self._watchdog is None:
+            pools = self.pools
+            self._watchdog = Watchdog(lambda: [one for pool in pools for one in pool.started()], self.task.device)
+        return self._watchdog
 
     def replicas_for(self, loss: Loss) -> Replicas:
         if self.replicas is None:
@@ -154,10 +164,12 @@ class Runner:
 
     def close(self) -> None:
         """Restores the caller's model, and ends the worker processes that a traceback still refers to."""
+        if self._watchdog:
+            self._watchdog.close()
         for pool in list(self.pools):
             pool.close()
         self._cleanup.close()
-        self.replicas = self.plan = None
+        self.replicas = self.plan = self._watchdog = None
 
 
 class Training:
@@ -181,7 +193,7 @@ class Training:
         cores = runner.options.threads or 2 * threads
         self._workers = cores if runner.options.in_processes else max(1, cores // threads)
         self.local_nodes: LocalNodes | None = None
-        self.shares_process = False
+        self.shares_process, self.watchdog = False, runner.watchdog
         with self.precision.step():
             processes.start_autograd()
             if threads > 1:  # some CPU kernels would add in the order in which their threads arrive
@@ -197,6 +209,7 @@ class Training:
             with task.train.unopened(), heap.without_holes(self._largest_parameter):
                 self._plan = runner.plan = self._choose_plan(settings)
         self.uses_kernels, self.in_processes, self._reserved = self._plan.uses_kernels, self._plan.in_processes, 0
+        self.read_by_caller = self._plan.limits.read_by_caller if runner.options.is_automatic else {}
         if self.optimizer:
             runner.client_state.note_stale_context(self.optimizer.reads, findings.note)
             self._reserved = choice.place_optimizer(self.optimizer, self.replicas.first, settings.nodes)
@@ -220,6 +233,7 @@ class Training:
             local_samples=local_test.sizes if local_test else numpy.zeros(0, numpy.int64),
             numerics=" in use" * self.uses_kernels + calls + ", device backend" * self._holds_rows,
             in_processes=self.in_processes,
+            needs_calling_thread=self._runner.options.is_automatic and bool(self._plan.limits.one_worker),
             maps_rows=self.replicas.maps_rows and not self._holds_rows,
             moves_gradients=bool(self.replicas.moves_gradients),
             buffer_owners=self._runner.client_state.owners(first),
@@ -266,8 +280,9 @@ class Training:
         return self._pool.hosts if self.in_processes else 0
 
     def host_of(self, node: int) -> Any:
-        is_local = self._only_worker or not self.in_processes
-        return self.local_nodes if is_local else self._pool.process(node % self._pool.hosts)
+        if self.in_processes and not self._only_worker:
+            return self._pool.process(node % self._pool.hosts)
+        return Delegated(self.watchdog, self.local_nodes) if self._may_block else self.local_nodes
 
     def make_backend(self, host: Any, nodes: int, workers: int) -> Backend | None:
         """Returns None if the host does all the work. `nodes` is the number of nodes that can share calls."""
@@ -292,29 +307,42 @@ class Training:
         if runner.options.in_processes is None:
             self.in_processes = workers > 1 and (self._plan.in_processes or self._prefers_processes(workers))
         self.shares_process = workers > 1 and not self.in_processes
-        runner.is_parallel = self._workers > 1 or self.in_processes
-        if self.in_processes:
-            parallelism.note_lost_output(runner.task, self.replicas)
+        runner.is_parallel = workers > 1 or self.in_processes
+        if note := self._note_on_workers():
+            runner.findings.note(note)
         if self.in_processes and self.replicas.maps_rows:
             heap.release()
             for index in range(min(workers, nodes)):  # a later fork would keep a copy of the engine's averaged model
                 self._pool.process(index)
 
+    def _note_on_workers(self) -> str:
+        options, limits, rounds = self._runner.options, self._plan.limits, self._rounds
+        if not options.is_automatic:
+            return parallelism.note_on_choice(limits, self.in_processes) if self._runner.is_parallel else ""
+        if rounds is None:
+            return ""
+        workers, steps = min(self._workers, rounds.nodes), rounds.steps * rounds.nodes
+        return parallelism.note_on_speed(limits, self.replicas, workers, steps, options.in_processes is None)
+
     def _prefers_processes(self, workers: int) -> bool:
-        runner, rounds = self._runner, self._rounds
-        if rounds is None or self._has_fast_path:
-            return False
-        # A callback may change the data, or whatever else the steps read.
-        is_custom = not runner.is_built_in
-        if is_custom and (
-            runner.options.has_callbacks or not parallelism.is_self_contained(runner.task, self.replicas)
-        ):
+        rounds, modules = self._rounds, self.replicas.first.inside.modules.values()
+        is_compiled = any(map(compat.is_compiled, modules))  # each process would compile it again
+        if rounds is None or self._has_fast_path or is_compiled or not self._plan.limits.allows_forks:
             return False
         with self.precision.step():
-            steps = rounds.steps * rounds.nodes / workers
-            return parallelism.benefits_from_processes(self, steps, self._settings.batch_size)
+            is_long = parallelism.is_long(self, rounds.steps * rounds.nodes / workers, self._settings.batch_size)
+        return is_long and processes.can_train_in_forks()
 
-    def make_worker(self) -> Worker | processes.ProcessWorker:
+    @property
+    def _may_block(self) -> bool:
+        """Whether threads share code that may wait for something outside the run."""
+        is_read = any(isinstance(one, UserSamples) for one in self._runner.task.data.sets.values())
+        return self.shares_process and (is_read or bool(self._plan.limits.one_worker))
+
+    def make_worker(self) -> Any:
+        """Returns a Worker, or an object that forwards its methods."""
+        if self._may_block:
+            return Delegated(self.watchdog, self.watchdog.call(self.make_local_worker))
         return self._only_worker or (self._pool.make_worker() if self.in_processes else self.make_local_worker())
 
     def make_local_worker(self) -> Worker:
@@ -350,14 +378,15 @@ class Training:
         batching = None
         if options.allows_kernels and (self._holds_rows or suits_cpu):
             batching = choice.find_batching(self, settings.batch_size, settings.nodes, self._holds_rows)
-        may_choose = options.in_processes is None and self._workers > 1 and not self._holds_rows
-        in_processes = options.in_processes or (may_choose and parallelism.needs_processes(self.replicas))
-        if in_processes and not processes.can_train_in_forks():
+        limits = parallelism.Limits() if runner.is_built_in else parallelism.limits_of(task, self, options.companions)
+        may_fork = options.in_processes is None and self._workers > 1 and not self._holds_rows and limits.allows_forks
+        wants_processes = options.in_processes or (may_fork and parallelism.take_turns(self.replicas))
+        in_processes = wants_processes and processes.can_train_in_forks()
+        if options.in_processes and not in_processes:
             runner.findings.note(
                 "processes has no effect, since this PyTorch can't train in forks; threads are used instead"
             )
-            in_processes = False
-        return Plan(self.uses_kernels, batching, in_processes)
+        return Plan(self.uses_kernels, batching, in_processes, limits)
 
     def _suits_kernels(self) -> bool:
         first = self.replicas.first

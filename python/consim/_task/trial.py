@@ -35,8 +35,9 @@ def read_batch(training: Setup, size: int) -> Batch:
     contents, findings = [], training.replicas.findings
     for _ in range(2):
         with training.precision.step(), torch_state.seeded(1, generators=training.shared_generators):
-            before = torch_state.generator_states()
+            before, begin = torch_state.generator_states(), time.perf_counter()
             batch = training.batches.plain(training.batches.trial(size, 0))
+            findings.fastest_read = min(findings.fastest_read, time.perf_counter() - begin)
             contents.append([bytes(bytes_of(one)) for one in tensors_in(as_containers(batch.copy().collated()))])
             findings.draws |= torch_state.generator_states() != before
     if contents[0] != contents[1]:

@@ -122,6 +122,11 @@ def is_compiled(module: nn.Module) -> bool:
     return hasattr(module, "_orig_mod") or getattr(module, "_compiled_call_impl", None) is not None
 
 
+def global_hooks() -> tuple[Any, ...]:
+    """Returns the hooks that apply to all modules."""
+    return tuple(hook for name in _GLOBAL_HOOKS for hook in vars(nn.modules.module).get(name, {}).values())
+
+
 def is_unmodified(module: nn.Module) -> bool:
     """Whether calling the module runs only its class's own code."""
     own, kind = vars(module), type(module)
@@ -164,6 +169,13 @@ def has_subclass(types: Any) -> bool:
 def is_inferring_shapes() -> bool:
     """Whether operators run on fake tensors, as when a DTensor plans its sharding. Requires PyTorch 2.1."""
     return torch._C._get_dispatch_mode(torch._C._TorchDispatchModeKey.FAKE) is not None  # type: ignore[attr-defined]
+
+
+def fake_tensors() -> Any:
+    """Returns a mode in which new tensors have a device but no memory. Requires PyTorch 2.1."""
+    from torch._subclasses.fake_tensor import FakeTensorMode
+
+    return FakeTensorMode(allow_fallback_kernels=False)
 
 
 def is_checkpointing() -> bool:

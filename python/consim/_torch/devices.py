@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from consim import _engine
 from consim._torch import forks, loading
 
+_AMD_DRIVER = "/dev/kfd"
 _counts: dict[tuple[int, str | None], int] = {}  # the GPUs that a fork has found, by process and CUDA_VISIBLE_DEVICES
 
 
@@ -26,7 +27,9 @@ def usable_gpus() -> int:
 
     if torch.cuda.is_initialized():
         return torch.cuda.device_count()
-    if not (_engine.has_nvidia_gpu() or torch.cuda.device_count()):
+    # Without its vendor's management library, PyTorch counts with the driver, after which forks can't use a GPU.
+    has_driver = _engine.has_nvidia_gpu() or torch.version.hip or os.path.exists(_AMD_DRIVER)
+    if not (has_driver or torch.cuda.device_count()):
         return 0
     # A fork finds none if another library, such as JAX, has initialized CUDA. Asking here then spoils nothing.
     count = _count_in_fork() or _count_here()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import functools
 import multiprocessing
 import os
 import random
@@ -24,9 +25,6 @@ class _GeneratorLock:
     """A readers–writer lock on the global random generators. Waiting writers go first."""
 
     def __init__(self) -> None:
-        self.reset()
-
-    def reset(self) -> None:
         self._changed, self._writer = threading.Condition(), threading.Lock()
         self.first_reader = threading.Lock()
         self._readers = self._writers = 0
@@ -70,9 +68,19 @@ class _GeneratorLock:
 
 
 _generator_lock = _GeneratorLock()
-os.register_at_fork(after_in_child=_generator_lock.reset)  # another thread may hold it during the fork
 
-alone = _generator_lock.alone
+
+def renew_lock() -> None:
+    """Replaces the generators' lock, which a thread may hold that has been abandoned, or that a fork lacks."""
+    global _generator_lock
+    _generator_lock = _GeneratorLock()
+
+
+os.register_at_fork(after_in_child=renew_lock)
+
+
+def alone() -> contextlib.AbstractContextManager[None]:
+    return _generator_lock.alone()
 
 
 @contextlib.contextmanager
@@ -132,17 +140,48 @@ def generator_states() -> tuple[Any, ...]:
     return torch.get_rng_state().numpy().tobytes(), random.getstate(), of_numpy
 
 
+def _accessors(generator: Any) -> tuple[Callable[[], Any], Callable[[Any], Any]]:
+    """Returns the functions that get and set a generator's state."""
+    if bits := getattr(generator, "bit_generator", None):
+        return lambda: bits.state, functools.partial(setattr, bits, "state")
+    if hasattr(generator, "get_state"):
+        return generator.get_state, generator.set_state
+    is_stateless = isinstance(generator, random.SystemRandom)
+    return (lambda: None, lambda _: None) if is_stateless else (generator.getstate, generator.setstate)
+
+
+def _with_global(generators: Sequence[Any]) -> list[Any]:
+    import numpy
+    import torch
+
+    return [torch.default_generator, random, numpy.random.mtrand._rand, *generators]
+
+
+def states_of(generators: Sequence[Any]) -> list[Any]:
+    """Returns the states of the global generators on the CPU, and of the listed ones."""
+    return [_accessors(one)[0]() for one in _with_global(generators)]
+
+
+def set_states(generators: Sequence[Any], states: Sequence[Any]) -> None:
+    for one, state in zip(_with_global(generators), states):
+        _accessors(one)[1](state)
+
+
+@contextlib.contextmanager
+def restored(generators: Sequence[Any], states: Sequence[Any]) -> Iterator[None]:
+    """Like `seeded`, but continues from the result of `states_of`."""
+    with alone():
+        _generator_lock.states = None
+        set_states(generators, states)
+        yield
+
+
 @contextlib.contextmanager
 def generators_kept(generators: Sequence[Any]) -> Iterator[None]:
     """Restores the caller's own generators afterwards."""
     with contextlib.ExitStack() as restoring:
-        for one in generators:
-            if hasattr(one, "bit_generator"):
-                restoring.callback(setattr, one.bit_generator, "state", one.bit_generator.state)
-            elif hasattr(one, "get_state"):
-                restoring.callback(one.set_state, one.get_state())
-            elif not isinstance(one, random.SystemRandom):
-                restoring.callback(one.setstate, one.getstate())
+        for get, assign in map(_accessors, generators):
+            restoring.callback(assign, get())
         yield
 
 

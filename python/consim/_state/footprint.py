@@ -1,0 +1,344 @@
+"""Finds what the user's code could touch if it ran, from the objects and the bytecode that it refers to.
+
+A trial step shows only the branches that it takes, so it can't prove that a later step has no side effect. This search
+errs on the other side. Code is *self-contained* if it calls only libraries that just compute, and can't change any
+object that it gets hold of outside the model:
+
+    step = lambda model, batch: args.weight * F.cross_entropy(model(batch[0]), batch[1])    # self-contained
+    step = lambda model, batch: losses.append(…)                                            # may change `losses`
+
+The layers, optimizers and metric objects of installed packages are trusted to change only themselves."""
+
+from __future__ import annotations
+
+import builtins
+import collections
+import dis
+import functools
+import inspect
+import types
+import weakref
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import numpy
+import torch
+from torch import Tensor, nn
+
+from consim._fingerprint.installed import is_library_file
+from consim._fingerprint.source import is_library, is_library_module
+from consim._state import reach, round_hooks
+from consim._torch import compat
+
+# The packages, modules and functions that just compute, and the exceptions among their parts.
+_PURE = frozenset(
+    "consim torch torchvision numpy PIL einops scipy.special scipy.stats sklearn.metrics torchmetrics.functional "
+    "__future__ abc argparse bisect builtins cmath collections contextlib copy dataclasses datetime decimal enum "
+    "fractions functools genericpath itertools math numbers operator pathlib posix.getpid posixpath random re "
+    "statistics string time types typing warnings".split()
+)
+_IMPURE = frozenset(
+    "torch.hub torch.multiprocessing torch.profiler torch.utils.tensorboard time.sleep builtins.breakpoint "
+    "builtins.eval builtins.exec builtins.globals builtins.input builtins.print builtins.__import__".split()
+)
+_OUTPUT = frozenset(
+    "dump mkdir save save_image savetxt savez savez_compressed tofile touch unlink write write_bytes write_text "
+    "writelines".split()
+)
+
+_CONTAINERS = (dict, list, set, collections.deque, bytearray)
+_OF_CONTAINERS = {name for kind in _CONTAINERS[:4] for name in dir(kind) if name[0] != "_"} - {
+    name for kind in (tuple, frozenset, types.MappingProxyType) for name in dir(kind)
+} | {"shuffle", "insort", "setitem"}
+_OF_ARRAYS = {"at", "copyto", "fill", "out", "put", "setitem", "shuffle"}
+_OF_MODULES = {"apply", "eval", "load_state_dict", "train"}
+_OF_STATE = {"__init__", "__new__", "__post_init__"}  # they run only if the code names their class
+_UNCALLED = {"__repr__", "__str__", "__reduce__", "__reduce_ex__", "__getstate__", "__setstate__", "__deepcopy__"}
+_ITEM_STORES = {"STORE_SUBSCR", "DELETE_SUBSCR", "STORE_SLICE"}
+_ATTRIBUTE_STORES = {"STORE_ATTR", "DELETE_ATTR"}
+
+
+class _Entry(NamedTuple):
+    value: Any
+    name: str  # as the user would spell it
+    is_own: bool = False  # each node or worker has its own copy of it
+
+
+class Footprint:
+    """What the code of some objects can touch.
+
+    Attributes:
+        foreign: The names of what it uses that may have any effect, such as a file, a thread or a function.
+        has_handles: Whether an object is among those.
+        has_output: Whether it may write to a file.
+        updates_in_place: Whether it has an operator such as `+=`, which changes a tensor that it is applied to.
+    """
+
+    def __init__(self, shared: Mapping[str, Any], own: Mapping[str, Any], known: Footprint | None = None) -> None:
+        """Searches the named objects. Each node has its own copy of those in `own`, and of the own ones of `known`."""
+        self.foreign: list[str] = []
+        self.has_handles = self.has_output = self.updates_in_place = False
+        self._own: dict[int, Any] = dict(known._own) if known else {}
+        self._seen: dict[Any, Any] = {}  # the shared objects by `id`, and the variables that the code reads
+        self._held: list[_Entry] = []  # mutable objects that it doesn't just read numbers or texts from
+        self._assigned: dict[Any, str] = {}  # variables, with keys as in `_seen`
+        self._names: set[str] = set()
+        self._stores: set[str] = set()
+        self._visited: dict[int, Any] = {}
+        self._members: list[tuple[str, _Entry]] = []  # of the user's classes, until the code uses their names
+        modules = [part for one in own.values() if isinstance(one, nn.Module) for part in one.modules()]
+        self._trusted = {kind.__module__.partition(".")[0] for one in [*own.values(), *modules] for kind in _bases(one)}
+        self._pending = collections.deque(_Entry(value, name, True) for name, value in own.items())
+        self._pending.extend(_Entry(value, name) for name, value in shared.items())
+        while self._pending:
+            while self._pending:
+                self._visit(self._pending.popleft())
+            is_any = not self._names.isdisjoint(("getattr", "vars", "__dict__"))
+            self._pending.extend(one for key, one in self._members if is_any or key in self._names)
+            self._members = [(key, one) for key, one in self._members if not (is_any or key in self._names)]
+
+    def changes(self, reader: Footprint | None = None) -> list[str]:
+        """Returns the names of the shared objects and variables that the code may change, and that `reader` uses."""
+        found = [*self._assigned.items(), *((id(one.value), one.name) for one in self._held if self._may_change(one))]
+        return [name for key, name in found if reader is None or key in reader._seen]
+
+    def _may_change(self, held: _Entry) -> bool:
+        has_items = not self._stores.isdisjoint(_ITEM_STORES)
+        if isinstance(held.value, (Tensor, numpy.ndarray)):
+            in_place = (name.endswith("_") and not name.endswith("__") and name != "_" for name in self._names)
+            return has_items or any(in_place) or "data" in self._stores or not self._names.isdisjoint(_OF_ARRAYS)
+        if isinstance(held.value, _CONTAINERS):
+            return has_items or not self._names.isdisjoint(_OF_CONTAINERS)
+        if isinstance(held.value, nn.Module) and not self._names.isdisjoint(_OF_MODULES):
+            return True
+        return bool(self._stores - _ITEM_STORES) or not self._names.isdisjoint(("setattr", "delattr", "__dict__"))
+
+    def _add(self, value: Any, name: str, is_own: bool = False) -> None:
+        if not _is_constant(value):
+            (self._pending.appendleft if is_own else self._pending.append)(_Entry(value, name, is_own))
+
+    def _visit(self, entry: _Entry) -> None:
+        value, name, is_own = entry
+        if _is_constant(value) or id(value) in self._visited or id(value) in self._own:
+            return
+        self._visited[id(value)] = value
+        if isinstance(value, types.ModuleType):
+            if not (is_library_module(value) and _is_pure(value.__name__)):
+                self.foreign.append(f"the module {value.__name__}")
+        elif isinstance(value, type):
+            self._visit_class(value, name, is_own)
+        elif isinstance(value, types.FunctionType):
+            self._visit_function(value, name, is_own)
+        elif parts := _wrapped_by(value):
+            for part in parts:
+                self._add(part, name, is_own)
+        elif inspect.isroutine(value) and not hasattr(value, "__dict__") or isinstance(value, types.BuiltinMethodType):
+            self._visit_builtin(value, name, is_own)
+        else:
+            (self._own if is_own else self._seen)[id(value)] = value
+            self._visit_object(entry)
+
+    def _visit_object(self, entry: _Entry) -> None:
+        value, name, is_own = entry
+        libraries = [kind for kind in _bases(value) if not self._is_trusted(_name_of(kind), is_own)]
+        is_data = isinstance(value, (*_CONTAINERS, tuple, frozenset, types.MappingProxyType))
+        is_stateful = isinstance(value, (Iterator, torch.optim.Optimizer)) and not is_own
+        if libraries or is_stateful or isinstance(value, (memoryview, types.GeneratorType)):
+            self.foreign.append(f"{name} (of type {type(value).__name__})")
+            self.has_handles = True
+        if not (is_own or isinstance(value, (tuple, frozenset, types.MappingProxyType))):
+            self._held.append(entry)
+        self._add_members(type(value), is_own)
+        for one in _items_of(value) if is_data else ():
+            self._add(one, name, is_own)
+        if isinstance(value, Tensor):
+            self._add(compat.autograd_state(value), name, is_own)
+        is_private = type(value).__module__.startswith("torch._")  # such as the compiler's caches
+        for fields in [dict(value.named_children())] if is_private and isinstance(value, nn.Module) else ():
+            self._add(fields, name, is_own)
+        for fields in () if is_private else reach.fields_of(value):
+            for key, one in list(fields.items()):
+                if not (type(one) is collections.OrderedDict and not one):  # each module has a dozen for its hooks
+                    self._add(one, name if key.startswith("_") else f"{name}.{key}", is_own)
+
+    def _visit_builtin(self, function: Any, name: str, is_own: bool) -> None:
+        owner = getattr(function, "__self__", None)
+        if owner is not None and not isinstance(owner, types.ModuleType) and not getattr(function, "__module__", None):
+            self._names.add(function.__name__)
+            self._add(owner, name, is_own)
+        elif hasattr(function, "__objclass__"):
+            self._names.add(function.__name__)
+        elif not _is_pure(_name_of(function)):
+            self.foreign.append(name)
+
+    def _visit_class(self, kind: type, name: str, is_own: bool) -> None:
+        is_layer = issubclass(kind, (nn.Module, torch.optim.Optimizer))
+        if not is_layer and not all(self._is_trusted(_name_of(one), is_own) for one in kind.__mro__ if is_library(one)):
+            self.foreign.append(name)
+        self._add_members(kind, is_own)
+        for base in () if is_library(kind) else kind.__mro__:
+            self._add(tuple(vars(base)[key] for key in _OF_STATE if key in vars(base) and not is_library(base)), name)
+
+    def _add_members(self, kind: type, is_own: bool) -> None:
+        """Adds the methods and class attributes that Python, a library or consim may use, and defers the others."""
+        if id(kind) in self._seen or is_library(kind):
+            return
+        self._seen[id(kind)] = kind
+        called = {name for base in kind.__mro__ if is_library(base) for name in vars(base)} | _HOOKS
+        for base in (one for one in kind.__mro__ if not is_library(one)):
+            self._seen[id(base)] = base
+            for key, value in vars(base).items():
+                entry, is_special = _Entry(value, f"{base.__name__}.{key}"), key.startswith(("__", "_abc_"))
+                is_field = (
+                    inspect.isdatadescriptor(value) and not isinstance(value, property) and is_library(type(value))
+                )
+                if is_field or (is_special and (key in _OF_STATE | _UNCALLED or not inspect.isfunction(value))):
+                    continue
+                self._pending.append(entry) if is_special or key in called else self._members.append((key, entry))
+
+    def _visit_function(self, function: types.FunctionType, name: str, is_own: bool) -> None:
+        self._seen[id(function)] = function
+        cells = dict(zip(function.__code__.co_freevars, function.__closure__ or ()))
+        if not is_library_file(function.__code__.co_filename):
+            self._add((function.__defaults__, function.__kwdefaults__), f"a default argument of {function.__name__}")
+            self._read_code(function.__code__, function, cells)
+            return
+        module = function.__globals__.get("__name__", "")
+        if not self._is_trusted(f"{module}.{function.__name__}", is_own):
+            self.foreign.append(name)
+        elif module.startswith("torch._"):
+            self._add(getattr(function, "__wrapped__", None), name, is_own)
+        else:
+            self._add(tuple(map(_content_of, cells.values())), name, is_own)
+
+    def _read_code(self, code: types.CodeType, function: types.FunctionType, cells: Mapping[str, Any]) -> None:
+        program = [one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG"]
+        constants = [part for one in code.co_consts for part in (one if type(one) is tuple else [one])]
+        self._names.update(code.co_names, (one for one in constants if type(one) is str and one.isidentifier()))
+        for output in sorted(_OUTPUT.intersection(code.co_names))[:1]:
+            self.foreign.append(f"{output}() in {function.__name__}")
+            self.has_output = True
+        for place, one in enumerate(program):
+            action, _, kind = one.opname.partition("_")
+            self.updates_in_place |= action == "INPLACE" or (one.opname == "BINARY_OP" and one.argrepr.endswith("="))
+            if one.opname in _ITEM_STORES:
+                self._stores.add(one.opname)
+            elif one.opname in _ATTRIBUTE_STORES and code.co_name not in _OF_STATE:
+                self._stores.add(one.argval)
+            elif one.opname == "IMPORT_NAME" and not _is_pure(one.argval):
+                self.foreign.append(f"the module {one.argval}")
+            elif kind == "GLOBAL" or (kind == "DEREF" and one.argval in cells):
+                cell, variables = cells.get(one.argval), function.__globals__
+                key = (id(variables), one.argval) if kind == "GLOBAL" else id(cell)
+                self._seen[key] = variables if kind == "GLOBAL" else cell
+                if action != "LOAD":
+                    self._assigned[key] = one.argval
+                    continue
+                found = variables.get(one.argval, vars(builtins).get(one.argval))
+                self._follow(found if kind == "GLOBAL" else _content_of(cell), one.argval, program, place + 1)
+        for inner in (one for one in code.co_consts if isinstance(one, types.CodeType)):
+            self._read_code(inner, function, {key: cells[key] for key in inner.co_freevars if key in cells})
+
+    def _follow(self, value: Any, name: str, program: Sequence[dis.Instruction], place: int) -> None:
+        """Follows an expression such as `config.model["width"]`, and adds the object that it yields."""
+        while not _is_constant(value) and id(value) not in self._own:
+            one, after = program[place], program[min(place + 1, len(program) - 1)]
+            is_item = after.opname == "BINARY_SUBSCR" or (after.opname, after.argrepr) == ("BINARY_OP", "[]")
+            if one.opname in ("LOAD_ATTR", "LOAD_METHOD"):
+                found, suffix, place = _attribute(value, one.argval), f".{one.argval}", place + 1
+            elif one.opname in ("LOAD_CONST", "LOAD_SMALL_INT") and is_item:
+                found, suffix, place = _item(value, one.argval), f"[{one.argval!r}]", place + 2
+            else:
+                store = one if one.opname in _ATTRIBUTE_STORES else after if one.opname in ("COPY", "DUP_TOP") else None
+                if store and "ATTR" in store.opname and (inspect.ismodule(value) or callable(value)):
+                    self._assigned[_key_of(value, store.argval)] = f"{name}.{store.argval}"
+                break
+            if found is reach.MISSING:
+                break
+            self._seen[_key_of(value, one.argval)] = value
+            value, name = found, name + suffix
+        self._add(value, name)
+
+    def _is_trusted(self, name: str, is_own: bool) -> bool:
+        return _is_pure(name) or (is_own and name.partition(".")[0] in self._trusted - {"builtins", "torch"})
+
+
+_HOOKS = {round_hooks.START, round_hooks.END, "reset", "update", "compute"}  # of models and metric objects
+
+
+def _is_pure(name: str) -> bool:
+    parts = name.lstrip("_").split(".") if not name.startswith("__") else name.split(".")  # as for `_operator`
+    prefixes = {".".join(parts[:end]) for end in range(1, len(parts) + 1)}
+    return bool(prefixes & _PURE) and not prefixes & _IMPURE
+
+
+def _name_of(code: Any) -> str:
+    return f"{getattr(code, '__module__', None) or 'builtins'}.{code.__name__}"
+
+
+def _bases(value: Any) -> list[type]:
+    """Returns the classes of an object that libraries define."""
+    return [kind for kind in type(value).__mro__ if is_library(kind)]
+
+
+def _is_constant(value: Any) -> bool:
+    """Whether nothing can change it. Random generators count too, since each step seeds them."""
+    return isinstance(value, (*reach.PLAIN, *reach.GENERATORS, range, slice, type(...), type(NotImplemented)))
+
+
+def _key_of(owner: Any, attribute: Any) -> Any:
+    return (id(vars(owner)), attribute) if isinstance(owner, types.ModuleType) else id(owner)
+
+
+def _content_of(cell: Any) -> Any:
+    try:
+        return cell.cell_contents
+    except ValueError:  # an empty cell
+        return None
+
+
+def _wrapped_by(value: Any) -> tuple[Any, ...]:
+    if isinstance(value, functools.partial):
+        return value.func, value.args, tuple(value.keywords.values())
+    if isinstance(value, types.MethodType):
+        return value.__self__, value.__func__
+    if isinstance(value, (staticmethod, classmethod)):
+        return (value.__func__,)
+    if isinstance(value, property):
+        return value.fget, value.fset
+    if isinstance(value, functools.cached_property):
+        return (value.func,)
+    return (value(),) if isinstance(value, weakref.ref) else ()
+
+
+def _items_of(container: Any) -> Iterable[Any]:
+    """Returns the values of a container. A large one holds data, and is represented by one value of each type."""
+    items = list(container.values() if isinstance(container, Mapping) else container)
+    return items if len(items) <= reach.MAX_ITEMS else dict(zip(map(type, items), items)).values()
+
+
+def _attribute(owner: Any, name: str) -> Any:
+    """Returns a module's member or a stored attribute. Returns MISSING if the code needs the owner itself."""
+    is_module = isinstance(owner, types.ModuleType)
+    found = inspect.getattr_static(owner, name, reach.MISSING)
+    is_computed = found is reach.MISSING or hasattr(type(found), "__get__")
+    if is_module or not is_computed:
+        return getattr(owner, name, reach.MISSING) if found is reach.MISSING else found
+    if isinstance(owner, (type, nn.Module)) or not (is_library(type(owner)) or inspect.ismemberdescriptor(found)):
+        return reach.MISSING
+    try:  # a library's configuration object computes its attributes
+        found = getattr(owner, name)
+    except Exception:
+        return reach.MISSING
+    return (
+        reach.MISSING
+        if callable(found) or isinstance(owner, (Tensor, numpy.ndarray)) and not _is_constant(found)
+        else found
+    )
+
+
+def _item(owner: Any, key: Any) -> Any:
+    if isinstance(owner, Mapping) and is_library(type(owner)) and not isinstance(key, slice):
+        return owner[key] if key in owner else reach.MISSING
+    is_index = type(owner) in (list, tuple) and type(key) is int and -len(owner) <= key < len(owner)
+    return owner[key] if is_index else reach.MISSING
