@@ -65,6 +65,12 @@ class Program(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual(len(list((self.folder / "all").glob("*.h5"))), 2)
 
+    def test_under_mpirun_a_run_points_to_the_native_build(self):
+        for variable in ("OMPI_COMM_WORLD_SIZE", "PMI_SIZE"):
+            done = self.run_program("run", "quadratic-ring", "-o", "a.h5", env={**os.environ, variable: "2"})
+            self.assertEqual(done.returncode, 2)
+            self.assertRegex(done.stderr, "^[^\n]*only the native build[^\n]*consim batch\n$")
+
     def test_a_reader_that_has_enough_ends_the_program(self):
         with subprocess.Popen([self.program, "schema"], stdout=subprocess.PIPE, stderr=subprocess.PIPE) as program:
             program.stdout.close()
