@@ -85,8 +85,10 @@ scenarios::Scenario scenario_for(const SingleModel& network) {
 }
 
 run::Machine machine_for(const scenarios::Scenario& scenario) {
+  scenarios::Scenario timed = scenario;
+  timed.run.timing_only = true;  // so that the work is counted without activations
   try {
-    return run::make_machine(scenario, run::make_task(scenario));
+    return run::make_machine(timed, run::make_task(timed));
   } catch (const base::InputError& error) {
     rethrow_for_options(error);
   }

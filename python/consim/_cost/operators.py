@@ -152,13 +152,14 @@ class Counter(compat.DispatchMode):
                 self._note(name)
 
     def _call(self, name: str, inputs: list[Tensor], outputs: list[Tensor]) -> Call:
-        addresses = [_address(tensor) for tensor in inputs]
-        self._enter_layer(addresses)
-        read: set[int] = set()
+        self._enter_layer([_address(tensor) for tensor in inputs])
+        read: set[tuple[int, int]] = set()
         shapes = []
-        for address, (sizes, elements, size) in zip(addresses, map(_shape, inputs)):
-            shapes.append((sizes, elements, 0 if address in read else size))  # a tensor given twice is read once
-            read.add(address)
+        for tensor in inputs:
+            sizes, elements, size = _shape(tensor)
+            place = _address(tensor), _memory(tensor)[0]  # the storages of skipped activations overlap
+            shapes.append((sizes, elements, 0 if place in read else size))  # a tensor given twice is read once
+            read.add(place)
         return Call(name, self._layer, shapes, list(map(_shape, outputs)), mode=self._mode(name, inputs + outputs))
 
     def _enter_layer(self, addresses: list[int]) -> None:

@@ -22,7 +22,7 @@ from consim._torch import compat
 LARGE = 1 << 16  # elements
 _LARGE_MASK = 1 << 22
 _CACHED_CALLS = 1 << 14
-_MAP_NORESERVE = 0x4000
+MAP_NORESERVE = 0x4000
 _OVERWRITING = ("aten::copy_", "aten::fill_", "aten::zero_")
 _VIEWS = ("aten::_unsafe_view", "aten::unsafe_split", "aten::unsafe_split_with_sizes", "aten::set_")
 _MASKING = ("aten::index", "aten::masked_select")
@@ -73,7 +73,7 @@ class Form(NamedTuple):
             tensor = self.on(device)
         except RuntimeError:  # Linux refuses to promise more than all its memory at once
             size = self.on("meta").untyped_storage().nbytes()  # type: ignore[attr-defined]
-            pages = mmap.mmap(-1, size, mmap.MAP_PRIVATE | _MAP_NORESERVE)
+            pages = mmap.mmap(-1, size, mmap.MAP_PRIVATE | MAP_NORESERVE)
             storage = compat.storage_of(torch.frombuffer(pages, dtype=self.dtype))
             tensor = torch.empty(0, dtype=self.dtype, device="cpu").set_(storage, 0, self.shape, self.strides)
         skip_write(tensor.zero_() if tensor.numel() <= LARGE else tensor)
@@ -118,7 +118,7 @@ class Unwritten(compat.DispatchMode):
         with compat.without_function_modes():
             inputs = _flat((*args, *kwargs.values()), Tensor)
             if not is_operator or not all(one.layout == torch.strided and not one.is_nested for one in inputs):
-                return _run_anyway(function, args, kwargs, inputs)
+                return self._run_anyway(function, args, kwargs, inputs)
             return self._run(function, args, kwargs, inputs)
 
     def _run(self, function: Any, args: Any, kwargs: Any, inputs: list[Tensor]) -> Any:
@@ -145,13 +145,30 @@ class Unwritten(compat.DispatchMode):
                 ) from None
             if is_unknown and not isinstance(error, NotImplementedError):
                 raise
-            return _run_anyway(function, args, kwargs, inputs) if is_unknown else function(*args, **kwargs)
+            return self._run_anyway(function, args, kwargs, inputs)
         if not (is_skipped or any(map(is_large, _flat([forms], Form)))):
             return function(*args, **kwargs)
         for tensor in written:
             skip_write(tensor)
         device = kwargs.get("device") or ("meta" if any(one.is_meta for one in inputs) else "cpu")
-        return _results(function, args, kwargs, forms, device)
+        return _results(function, args, kwargs, forms, lambda form: self._allocate(form, device))
+
+    def _allocate(self, form: Form, device: Any) -> Tensor:
+        return form.unwritten(device)
+
+    def _run_anyway(self, function: Any, args: Any, kwargs: Any, inputs: list[Tensor]) -> Any:
+        """Runs an operator without a meta kernel, on whatever its inputs hold."""
+        if not any(map(lacks_values, inputs)):
+            return function(*args, **kwargs)
+        if any(is_large(one) and one.layout == torch.strided for one in inputs):
+            raise NeedsValues(
+                f"run.timing_only can't skip {function.name()}, since it has no meta kernel for its inputs; register "
+                "one, or use another operator"
+            )
+        result = function(*args, **kwargs)
+        for tensor in _flat([result], Tensor):
+            skip_write(tensor)
+        return result
 
     def _number(self, function: Any, tensor: Tensor) -> Any:
         """Answers operators such as `item` and `equal`."""
@@ -169,8 +186,11 @@ class Unwritten(compat.DispatchMode):
         if key not in self._forms:
             if len(self._forms) == _CACHED_CALLS:
                 self._forms.clear()
-            self._forms[key] = _run_on_meta(function, args, kwargs)
+            self._forms[key] = self._infer(function, args, kwargs)
         return self._forms[key]
+
+    def _infer(self, function: Any, args: Any, kwargs: Any) -> Any:
+        return forms_on("meta", function, args, kwargs)
 
 
 @functools.cache
@@ -184,11 +204,16 @@ def _moves_no_data(function: Any) -> bool:
     return is_view or "c10d" in function.namespace or function.namespace == "profiler"
 
 
-def _run_on_meta(function: Any, args: Any, kwargs: Any) -> Any:
-    given = _mapped(args, Tensor, _on_meta)
-    named = {name: _mapped(value, Tensor, _on_meta) for name, value in kwargs.items() if name != "pin_memory"}
+def forms_on(device: str, function: Any, args: Any, kwargs: Any) -> Any:
+    """Calls an operator with empty tensors on a device that computes nothing, and returns the forms of its result."""
+
+    def empty(tensor: Tensor) -> Tensor:
+        return Form.of(tensor).on(device)
+
+    given = _mapped(args, Tensor, empty)
+    named = {name: _mapped(value, Tensor, empty) for name, value in kwargs.items() if name != "pin_memory"}
     if any(one.name == "device" and one.kwarg_only for one in function._schema.arguments):
-        named["device"] = torch.device("meta")
+        named["device"] = torch.device(device)
     inputs = [compat.storage_of(one) for one in _flat(given, Tensor)]
 
     def form_of(output: Tensor) -> Form:
@@ -219,27 +244,12 @@ def _is_restored(inputs: list[Tensor]) -> bool:
     return is_whole and not is_large(target) and not any(map(lacks_values, inputs[1:]))
 
 
-def _run_anyway(function: Any, args: Any, kwargs: Any, inputs: list[Tensor]) -> Any:
-    """Runs an operator without a meta kernel, on whatever its inputs hold."""
-    if not any(map(lacks_values, inputs)):
-        return function(*args, **kwargs)
-    if any(is_large(one) and one.layout == torch.strided for one in inputs):
-        raise NeedsValues(
-            f"run.timing_only can't skip {function.name()}, since it has no meta kernel for its inputs; register one, "
-            "or use another operator"
-        )
-    result = function(*args, **kwargs)
-    for tensor in _flat([result], Tensor):
-        skip_write(tensor)
-    return result
-
-
-def _results(function: Any, args: Any, kwargs: Any, forms: Any, device: Any) -> Any:
+def _results(function: Any, args: Any, kwargs: Any, forms: Any, allocate: Callable[[Form], Tensor]) -> Any:
     """Returns the arguments that an operator returns again, and an unwritten tensor for each other output."""
 
     def output(form: Form) -> Tensor:
         if form.within is None:
-            return form.unwritten(device)
+            return allocate(form)
         skip_write(base := _flat(args, Tensor)[form.within[0]])
         return base.as_strided(form.shape, form.strides, base.storage_offset() + form.within[1])
 
@@ -252,10 +262,6 @@ def _results(function: Any, args: Any, kwargs: Any, forms: Any, device: Any) -> 
         given = compat.aliased_argument(function, declared, args, kwargs)
         results.append(given.resize_(form.shape) if isinstance(form, Form) and form.shape != given.shape else given)
     return None if not results else results[0] if len(results) == 1 else tuple(results)
-
-
-def _on_meta(tensor: Tensor) -> Tensor:
-    return Form.of(tensor).on("meta")
 
 
 def _mapped(value: Any, kind: type, change: Callable[[Any], Any]) -> Any:

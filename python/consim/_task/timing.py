@@ -1,7 +1,7 @@
 """Counts a step of a model on the meta device, or of a large one, without memory for its weights.
 
 A timing-only run needs just the parameters' shapes and the operators of one step. `Timing` gives the engine these in
-place of a `Training`. It runs a skeleton of the model (_state/skeleton.py).
+place of a `Training`. It runs a skeleton of the model (_state/skeleton.py). For other models, see dry_steps.py.
 """
 
 from __future__ import annotations
@@ -28,6 +28,7 @@ from consim._torch.nested import each, tensors_in
 from consim._torch.precision import Precision
 from consim._updates.optimizers import count_by_loop
 from consim._updates.recipe import Recipe
+from consim.networks import Arranged
 
 
 class Timing:
@@ -58,6 +59,9 @@ class Timing:
             parts = [one.collated() for one in ([batch] if size is None else batch.split(size))]
         with precision.step(), skeleton(task.model, task.loss, task.params) as replica:
             round_hooks.call(replica, round_hooks.START)
+            for module in replica.model.modules():
+                if isinstance(module, Arranged):  # as in `Worker.count_work`
+                    module.pixels_together = False
             objective = task.objective(replica)
             pairs = [objective.pair(each(part, lambda one: one.cpu().contiguous())) for part in parts]
             with Counter(replica.model, precision.has_autocast) as counter:

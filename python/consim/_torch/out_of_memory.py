@@ -12,6 +12,7 @@ from consim import _engine
 _TYPE: type[Exception] = getattr(torch.cuda, "OutOfMemoryError", MemoryError)
 # CUDA's libraries raise a plain RuntimeError. cuDNN's convolutions report only that they find no algorithm.
 _SIGNS = ("out of memory", "unable to find an engine", "Unable to find a valid cuDNN algorithm", "STATUS_ALLOC_FAILED")
+_HOST_SIGNS = ("DefaultCPUAllocator", "std::bad_alloc")
 _ADVICE = (
     'device: out of memory; run fewer jobs on it, or try kernels=False, workload.micro_batch_size or backend="host" '
     "(docs/gpu.md)"
@@ -24,6 +25,20 @@ def check(error: BaseException) -> None:
         raise error
     if isinstance(error, _TYPE) or (isinstance(error, RuntimeError) and any(one in str(error) for one in _SIGNS)):
         raise _engine.InputError(_ADVICE) from error
+
+
+@contextlib.contextmanager
+def explained(batch_size: int) -> Iterator[None]:
+    """Replaces the error of a failed allocation on the host, in the first steps of a model, by one with advice."""
+    try:
+        yield
+    except (MemoryError, RuntimeError) as error:
+        if not isinstance(error, MemoryError) and not any(one in str(error) for one in _HOST_SIGNS):
+            raise
+        raise _engine.InputError(
+            f"workload.batch_size: there is not enough memory for the model and a step with {batch_size} samples; set "
+            "workload.micro_batch_size, use a smaller batch or model, or give this process more memory"
+        ) from error
 
 
 @contextlib.contextmanager
