@@ -33,15 +33,6 @@ nb::object function_named(const char* part) {
   return nb::module_::import_("consim.program").attr(part);
 }
 
-// The command reports every exception as invalid input. A Python caller gets the other ones, such
-// as KeyboardInterrupt, as they are. Call it in a handler, with the GIL.
-[[noreturn]] void rethrow(const nb::python_error& error) {
-  if (base::g_front_end == base::FrontEnd::kPython &&
-      !error.matches(nb::module_::import_("consim").attr("InputError")))
-    throw;
-  throw base::InputError(base::Problem{.what = nb::cast<std::string>(nb::str(error.value()))});
-}
-
 // Calls a function of python/consim/program.py, from any thread.
 template <class Result, class... Arguments>
 Result from_python(const char* part, Arguments&&... arguments) {
@@ -50,7 +41,7 @@ Result from_python(const char* part, Arguments&&... arguments) {
     const nb::object result = function_named(part)(std::forward<Arguments>(arguments)...);
     if constexpr (!std::is_void_v<Result>) return nb::cast<Result>(result);
   } catch (const nb::python_error& error) {
-    rethrow(error);
+    rethrow_for_caller(error);
   }
 }
 
@@ -75,7 +66,7 @@ const models::TorchModule kTorch = {
           try {
             return make_built_in(function_named("make_task"), config, std::move(data));
           } catch (const nb::python_error& error) {
-            rethrow(error);
+            rethrow_for_caller(error);
           }
         },
     .write_script = write_script,
@@ -168,6 +159,13 @@ int run_program(std::vector<std::string> words, std::vector<std::string> itself)
 }
 
 }  // namespace
+
+void rethrow_for_caller(const nb::python_error& error) {
+  if (base::g_front_end == base::FrontEnd::kPython &&
+      !error.matches(nb::module_::import_("consim").attr("InputError")))
+    throw;
+  throw base::InputError(base::Problem{.what = nb::cast<std::string>(nb::str(error.value()))});
+}
 
 void bind_program(nb::module_& module) {
   using namespace nb::literals;

@@ -11,6 +11,11 @@
 
 namespace consim::python {
 
+/// Throws the exception of a built-in model or a plugin as an InputError, which the command prints
+/// without a traceback. A Python caller gets exceptions of other types, such as KeyboardInterrupt,
+/// as they are. Call it in a handler, with the GIL.
+[[noreturn]] void rethrow_for_caller(const nanobind::python_error& error);
+
 void bind_program(nanobind::module_& module);
 
 }  // namespace consim::python
