@@ -58,13 +58,21 @@ const BatchAssembler& TorchLearner::assembler(sim::Split split) const {
   return split == sim::Split::kTrain ? train_assembler_ : test_assembler_;
 }
 
-std::vector<sim::OperatorWork> TorchLearner::work_of(std::int64_t samples) const {
+std::vector<sim::OperatorWork> TorchLearner::work_of(std::int64_t samples) const try {
   std::vector<float> parameters = initial_.parameters, buffers = initial_.buffers;
   std::vector<float> gradient(parameters.size());
   const auto worker = make_torch_worker(*this, "cpu", samples);
   return count_work(
       [&] { worker->loss_and_gradient({0, 0}, row(parameters), row(buffers), row(gradient)); },
       {parameters, layout().blocks});
+} catch (const c10::Error& error) {
+  if (error.msg().find("can't allocate memory") == std::string::npos) throw;
+  throw base::InputError(
+      {.key = "workload.batch_size",
+       .what = fmt::format("there is not enough memory for the model and a step with {} samples",
+                           samples),
+       .allowed = "set workload.micro_batch_size, use a smaller batch or model, or give this "
+                  "process more memory"});
 }
 
 // Each operator's work is a + b · samples with integers a and b, so batches of 2 and 3 samples

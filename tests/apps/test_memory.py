@@ -38,6 +38,17 @@ workload = { dataset = "quadratic", dimension = 1 }
 algorithm.kind = "local_sgd"
 run = { steps = 1, timing_only = true }
 """
+# Its first activation has 17 GB.
+LONG_STEP = """
+topology = { family = "ring", nodes = 1 }
+run.steps = 1
+[workload]
+dataset = "text"
+file = "text.txt"
+context = 256
+batch_size = 32768
+model = { name = "gpt", width = 512, layers = 1 }
+"""
 
 
 def limit_addresses(size=10**10):
@@ -109,6 +120,13 @@ class Memory(program.ProgramTest):
         done = program.consim(*words, cwd=self.folder, env=environment, preexec_fn=lambda: limit_addresses(3 * 10**8))
         self.assertEqual(done.returncode, 2, done.stderr)
         self.assertIn("`ulimit -v` limits this process to 0.30 GB", done.stderr)
+
+    @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "built without LibTorch")
+    def test_a_step_that_does_not_fit_names_the_batch_size(self):
+        (self.folder / "text.txt").write_text("a few words " * 1_000_000)
+        done = program.consim("estimate", self.scenario(LONG_STEP), "--threads", 1, preexec_fn=limit_addresses)
+        self.assertEqual(done.returncode, 2, done.stderr)
+        self.assertIn("workload.batch_size: there is not enough memory for the model and a step with 32768", done.stderr)
 
     def test_a_scratch_file_beyond_the_address_limit_is_rejected(self):
         words = [self.scenario(LARGE), "--set", "topology.nodes=128", "--set", f"run.scratch={self.folder}"]
