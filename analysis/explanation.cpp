@@ -12,6 +12,7 @@
 #include "analysis/aligned_text.h"
 #include "analysis/quantity.h"
 #include "analysis/svg.h"
+#include "base/c_locale.h"
 #include "base/errors.h"
 #include "base/joined.h"
 #include "base/printable.h"
@@ -98,6 +99,7 @@ std::string what_if_text(const Explanation& explanation) {
 
 nlohmann::ordered_json what_if_json(const WhatIf& row) {
   using Object = nlohmann::ordered_json;
+  const base::CLocale neutral;
   return {{"change", row.change},
           {"seconds", row.seconds},
           {"saved_seconds", row.saved_seconds},

@@ -17,6 +17,7 @@
 #include "analysis/result_table.h"
 #include "analysis/run_chart.h"
 #include "analysis/svg.h"
+#include "base/c_locale.h"
 
 namespace consim::analysis {
 namespace {
@@ -46,7 +47,7 @@ Quantity quantity(const Shown& shown) { return {.group = shown.rows, .column = s
 // Rounds to nine digits, which halves the size of the page.
 Json number(double value) {
   if (!std::isfinite(value)) return nullptr;
-  return std::strtod(fmt::format("{:.9g}", value).c_str(), nullptr);
+  return base::rounded(value, 9);
 }
 
 Json list(const std::vector<double>& values, double scale = 1) {

@@ -2,10 +2,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <cmath>
 #include <functional>
 #include <limits>
+#include <locale>
 
 #include "analysis/aligned_text.h"
 #include "analysis/latex_text.h"
@@ -183,7 +183,7 @@ std::string explained(const ResultTable& table, const Symbols& symbols) {
   else
     text += fmt::format("mean {}{}{} standard deviation of {} runs.", symbols.before,
                         symbols.plus_minus, symbols.after, *runs);
-  text.front() = static_cast<char>(std::toupper(static_cast<unsigned char>(text.front())));
+  text.front() = std::toupper(text.front(), std::locale::classic());
   const auto is_marked = [](const ResultTable::Row& row) {
     return std::ranges::any_of(row.cells, &TableCell::marked);
   };

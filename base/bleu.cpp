@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
+#include <locale>
 #include <map>
 #include <sstream>
 
@@ -13,7 +14,7 @@ bool is_digit(char c) { return c >= '0' && c <= '9'; }
 bool is_stop(char c) { return c == '.' || c == ','; }
 // Matches all ASCII punctuation except ' , - .
 bool is_always_split(char c) {
-  return std::ispunct(static_cast<unsigned char>(c)) != 0 &&
+  return std::ispunct(c, std::locale::classic()) &&
          std::string("',-.").find(c) == std::string::npos;
 }
 

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
+#include <locale>
 
 #include "base/joined.h"
 #include "base/printable.h"
@@ -43,8 +43,7 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
 std::string bare(std::string_view word) {
   std::string letters;
   for (const char c : word)
-    if (std::isalnum(static_cast<unsigned char>(c)) != 0)
-      letters += static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    if (std::isalnum(c, std::locale::classic())) letters += std::tolower(c, std::locale::classic());
   return letters;
 }
 

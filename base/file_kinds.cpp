@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <filesystem>
 #include <fstream>
+#include <locale>
 
 #include "base/errors.h"
 #include "base/text_table.h"
@@ -78,7 +78,7 @@ constexpr FileSignature kFileSignatures[] = {
 };
 
 const FileSignature* signature_of(std::string_view content) {
-  const auto small = [](char c) { return std::tolower(static_cast<unsigned char>(c)); };
+  const auto small = [](char c) { return std::tolower(c, std::locale::classic()); };
   for (const FileSignature& signature : kFileSignatures)
     for (std::string_view rest = signature.beginnings; !rest.empty();) {
       const std::string_view beginning = rest.substr(0, rest.find('|'));

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <iterator>
+#include <locale>
 #include <utility>
 
 #include "base/check.h"
@@ -327,7 +327,7 @@ Table split_spec(std::string_view text) {
 void improve(base::Problem& problem, const std::string& family) {
   if (problem.key != "family") return;
   std::string small = family;
-  std::ranges::transform(small, small.begin(), [](unsigned char c) { return std::tolower(c); });
+  for (char& c : small) c = std::tolower(c, std::locale::classic());
   std::vector<std::string> names;
   for (const Option<TopologySpec>& option : families().options())
     names.push_back(option.names.front());

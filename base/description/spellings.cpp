@@ -1,7 +1,7 @@
 #include "base/description/spellings.h"
 
 #include <algorithm>
-#include <cctype>
+#include <locale>
 
 namespace consim::description {
 namespace {
@@ -23,7 +23,7 @@ void collect_spellings(const std::vector<KeyDoc>& docs, const std::string& prefi
 // Removes and returns the first word of a non-empty text, or else its first character.
 std::string_view take_word(std::string_view& text) {
   const auto end = std::ranges::find_if_not(
-      text, [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; });
+      text, [](char c) { return std::isalnum(c, std::locale::classic()) || c == '_'; });
   const auto length = static_cast<std::size_t>(end - text.begin());
   const std::string_view word = text.substr(0, std::max<std::size_t>(length, 1));
   text.remove_prefix(word.size());

@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <cmath>
 #include <filesystem>
 #include <fstream>
+#include <locale>
 #include <optional>
 #include <span>
 
@@ -42,7 +42,7 @@ void reject_other_formats(const std::string& file) {
   if (!std::filesystem::is_regular_file(file, ignored)) return;
   std::string start(2, ' '), extension = std::filesystem::path(file).extension().string();
   std::ifstream(file, std::ios::binary).read(start.data(), 2);
-  for (char& c : extension) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  for (char& c : extension) c = std::tolower(c, std::locale::classic());
   if (extension == ".npz" || (start == "PK" && extension != ".xlsx")) return;
   std::string_view what = "not an .npz archive", reader = "Python";
   for (const auto& format : kFormats)

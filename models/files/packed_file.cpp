@@ -7,11 +7,11 @@
 
 #include <algorithm>
 #include <boost/locale/utf.hpp>
-#include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <locale>
 #include <memory>
 #include <ranges>
 
@@ -148,7 +148,7 @@ std::string name_of(archive_entry* entry) {
 
 // Compares case-insensitively, since inputs are often named X_train.
 bool is_like(const std::string& found, const std::string& member) {
-  const auto small = [](char c) { return std::tolower(static_cast<unsigned char>(c)); };
+  const auto small = [](char c) { return std::tolower(c, std::locale::classic()); };
   return std::ranges::equal(found, member, {}, small, small);
 }
 

@@ -254,6 +254,8 @@ class Outbox:
 
 def analyze(topology: object, eigenvalues: bool) -> dict: ...
 
+def with_absolute_paths(topology: object) -> object: ...
+
 def weights(topology: object, round: int) -> tuple: ...
 
 class Sweep:
@@ -595,7 +597,7 @@ class ScriptRun:
 class ModelInfo:
     """The facts that python/engine/model_info.h lists."""
 
-    def __init__(self, *, parameters: Sequence[tuple[str, Sequence[int]]], buffers: Sequence[tuple[str, Sequence[int]]], aliases: Sequence[tuple[str, str]], initial_buffers: Annotated[NDArray[numpy.float32], dict(shape=(None,), order='C', device='cpu', writable=False)], fingerprint: int, translates: bool, metric_names: Sequence[str], train_samples: int, test_samples: int, labels: Annotated[NDArray[numpy.int32], dict(shape=(None,), order='C', device='cpu', writable=False)], node_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], local_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], input_shape: Sequence[int], outputs: int, is_text: bool, input_mean: Sequence[float], input_deviation: Sequence[float], device: str, library: str, numerics: str, in_processes: bool, maps_rows: bool, moves_gradients: bool, output_bytes: int, buffer_owners: Sequence[int], has_round_hooks: bool) -> None: ...
+    def __init__(self, *, parameters: Sequence[tuple[str, Sequence[int]]], buffers: Sequence[tuple[str, Sequence[int]]], aliases: Sequence[tuple[str, str]], initial_buffers: Annotated[NDArray[numpy.float32], dict(shape=(None,), order='C', device='cpu', writable=False)], fingerprint: int, translates: bool, metric_names: Sequence[str], train_samples: int, test_samples: int, labels: Annotated[NDArray[numpy.int32], dict(shape=(None,), order='C', device='cpu', writable=False)], node_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], local_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], input_shape: Sequence[int], outputs: int, is_text: bool, input_mean: Sequence[float], input_deviation: Sequence[float], device: str, library: str, numerics: str, in_processes: bool, needs_calling_thread: bool = False, maps_rows: bool, moves_gradients: bool, output_bytes: int, buffer_owners: Sequence[int], has_round_hooks: bool) -> None: ...
 
 class Turn:
     """A client's part in a round."""
@@ -813,6 +815,11 @@ def is_result_file(file: str) -> bool: ...
 def named_text(name: str) -> tuple[str, str]: ...
 
 def signal_is_pending() -> bool: ...
+
+def runs_are_abandoned() -> bool:
+    """
+    Returns whether a second Ctrl-C has asked the current runs to end without a checkpoint.
+    """
 
 def request_stop(is_requested: bool) -> None: ...
 

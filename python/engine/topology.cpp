@@ -6,6 +6,7 @@
 #include <nanobind/stl/vector.h>
 
 #include <complex>
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <utility>
@@ -33,7 +34,7 @@ template <class T>
 nb::object to_python(const std::vector<topologies::Keyed<T>>& table) {
   nb::dict result;
   for (const topologies::Keyed<T>& entry : table)
-    result[nb::cast(std::stod(entry.key))] = nb::cast(entry.value);
+    result[nb::float_(nb::cast(entry.key))] = nb::cast(entry.value);
   return result;
 }
 
@@ -60,6 +61,19 @@ nb::dict analyze(nb::handle given, const topologies::AnalyzeOptions& options) {
   return result;
 }
 
+// Returns the topology in a form that names the same files from any working directory.
+nb::object with_absolute_paths(nb::handle given) {
+  if (files_of(spec_of(given)).empty()) return nb::borrow(given);
+  const std::string here = std::filesystem::current_path();
+  const auto format = topologies::topology_format();
+  description::Table root;
+  root.set("topology",
+           format.write(nb::isinstance<nb::str>(given) ? topologies::parse_topology_spec(
+                                                             nb::cast<std::string>(given), {}, here)
+                                                       : read_as(format, given, "topology", here)));
+  return python::to_python(description::parse_document(print_document(root), ""))["topology"];
+}
+
 // Returns the nonzero entries of a round's mixing matrix as rows, columns and weights.
 nb::tuple weights(nb::handle given, std::int64_t round) {
   const topologies::Topology topology = make_topology(spec_of(given));
@@ -84,6 +98,7 @@ void bind_topology(nb::module_& module) {
         return analyze(topology, {.eigenvalues = eigenvalues});
       },
       "topology"_a, "eigenvalues"_a);
+  module.def("with_absolute_paths", &with_absolute_paths, "topology"_a);
   module.def("weights", &weights, "topology"_a, "round"_a);
 }
 

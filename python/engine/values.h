@@ -32,9 +32,10 @@ description::Value value_of(nb::handle object, const std::string& key = "");
 std::vector<std::string> settings_of(const nb::dict& set);
 
 template <class T>
-T read_as(const description::Format<T>& format, nb::handle object, const std::string& key) {
+T read_as(const description::Format<T>& format, nb::handle object, const std::string& key,
+          const std::string& directory = ".") {
   description::Report report({""});
-  description::Reading reading{report, "."};
+  description::Reading reading{report, directory};
   T result;
   format.read(value_of(object, key), {reading, key}, result);
   std::vector<base::Problem> problems = report.sorted();

@@ -11,6 +11,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/c_locale.h"
 #include "base/errors.h"
 #include "base/files.h"
 #include "base/hash.h"
@@ -185,6 +186,7 @@ void SharedFolder::leave_in_fork() {
 void require_known_version(const fs::path& folder, Claims claims) {
   const fs::path file = batch_json_of(folder);
   if (!fs::exists(file)) return;
+  const base::CLocale neutral;
   const auto found =
       nlohmann::ordered_json::parse(base::read_text_file(file, kMaxBatchJsonBytes), nullptr, false);
   const bool is_own = found.is_object() && found.contains("batch_version") &&

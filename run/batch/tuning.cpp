@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "analysis/quantity.h"
+#include "base/c_locale.h"
 #include "base/description/document.h"
 #include "base/errors.h"
 #include "base/files.h"
@@ -85,6 +86,7 @@ bool is_entry(const Json& one) {
 
 // Reads tuning.json, which has one entry per hyperparameter search.
 Json read_tuning(const fs::path& file) {
+  const base::CLocale neutral;
   Json list = Json::parse(base::read_text_file(file, kMaxTuningBytes), nullptr, false);
   // Check the version first, since entries of newer versions may have other keys.
   for (const Json& one : list)

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <functional>
+#include <locale>
 #include <map>
 #include <numeric>
 #include <set>
@@ -33,7 +33,7 @@ bool has_joined(const std::vector<ComparedRun>& runs) {
 
 std::string with_key(const std::string& key, const std::string& value) {
   if (value == scenarios::kNotGiven) return "";
-  const bool is_word = !value.empty() && std::isalpha(static_cast<unsigned char>(value.front())) &&
+  const bool is_word = !value.empty() && std::isalpha(value.front(), std::locale::classic()) &&
                        value != "true" && value != "false";
   return is_word ? value : fmt::format("{}={}", key.substr(key.rfind('.') + 1), value);
 }

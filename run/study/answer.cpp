@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "analysis/training_faults.h"
+#include "base/c_locale.h"
 #include "base/errors.h"
 #include "base/joined.h"
 #include "run/resume/numerics.h"
@@ -210,8 +211,7 @@ PhaseSchedule schedule_of(const StudyDesign& design, const std::vector<PhaseAnsw
     if (arm == nullptr) continue;
     ScheduledPhase& choice = schedule[phase.index] = {phase.index, true, arm->fraction};
     if (arm->fraction)
-      choice.distance =
-          std::stod(fmt::format("{:.3g}", *arm->fraction * phase.arms.front().distance));
+      choice.distance = base::rounded(*arm->fraction * phase.arms.front().distance, 3);
   }
   return schedule;
 }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "analysis/aligned_text.h"
+#include "base/c_locale.h"
 #include "base/description/document.h"
 #include "base/files.h"
 #include "base/printable.h"
@@ -187,6 +188,7 @@ std::optional<analysis::ReportStudy> stored_answer(const fs::path& folder) {
     return std::nullopt;
   analysis::ReportStudy study;
   try {
+    const base::CLocale neutral;
     const auto stored =
         nlohmann::ordered_json::parse(base::read_text_file(folder / kAnswerFile, kMaxFileBytes));
     for (const char* key : {"summary", "caveats"})

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "analysis/least_squares.h"
+#include "base/c_locale.h"
 #include "base/errors.h"
 #include "run/assembly/assemble.h"
 #include "run/assembly/limits.h"
@@ -53,7 +54,7 @@ bool orthonormalize(std::vector<double>& effect, const std::vector<std::vector<d
 }
 
 // Rounds to four significant digits, for readability.
-double four_digits(double value) { return std::stod(fmt::format("{:.4g}", value)); }
+double four_digits(double value) { return base::rounded(value, 4); }
 
 // Multiplies a duration, bandwidth or number by `factor`. Returns "" for anything else, and for 0.
 std::string scaled_value(const std::string& text, double factor) {

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
+#include <locale>
 #include <map>
 
 #include "base/description/document.h"
@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t kLongestValue = 60;
 constexpr std::size_t kLongestName = 180;
 
-bool is_plain(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0; }
+bool is_plain(char c) { return std::isalnum(c, std::locale::classic()); }
 
 bool is_safe(char c) {
   return is_plain(c) || std::string_view("._+-").find(c) != std::string::npos;
@@ -61,7 +61,7 @@ struct Shown {
 };
 
 bool begins_with_index(std::string_view ending) {
-  return std::isdigit(static_cast<unsigned char>(ending.front())) != 0;
+  return std::isdigit(ending.front(), std::locale::classic());
 }
 
 bool ends_with_parts(std::string_view key, std::string_view ending) {

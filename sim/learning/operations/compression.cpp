@@ -7,6 +7,7 @@
 #include <cmath>
 #include <vector>
 
+#include "base/c_locale.h"
 #include "base/check.h"
 #include "base/description/tagged.h"
 #include "base/errors.h"
@@ -46,6 +47,7 @@ void round_to_two_bits(std::span<T> values) {
 }
 
 bool matches(const std::string& pattern, const std::string& name) {
+  const base::CLocale neutral;
   return ::fnmatch(pattern.c_str(), name.c_str(), 0) == 0;
 }
 
