@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from consim._engine import InputError, __version__
 
 if TYPE_CHECKING:
+    from consim._output._notes import ConsimWarning
     from consim.built_in import dataset, network
     from consim.callbacks import Callback, EarlyStopping
     from consim.comparisons import Diff, diff, report, table
@@ -83,26 +84,9 @@ __all__ = [
 ]
 
 
-class ConsimWarning(UserWarning):
-    """The category of all notes and warnings of consim, such as the note on a key without effect.
-
-    A filter changes only what is shown or raised. `Result.notes` has the notes of a run in any case.
-
-    Example:
-        >>> import warnings
-        >>> with warnings.catch_warnings():
-        ...     warnings.filterwarnings("ignore", category=consim.ConsimWarning)
-        ...     consim.run("quadratic-ring", kernels=False).notes
-        ['kernels has no effect, since quadratic objectives are computed by threads on the CPU']
-    """
-
-
-# Python reads -W and PYTHONWARNINGS before it can import installed packages, so it skips the options for this category.
-if _options := [one for one in sys.warnoptions if one.split(":")[2:3] == ["consim.ConsimWarning"]]:
-    vars(warnings)["_processoptions"](_options)
-
 # Submodules are imported on first use, because they import PyTorch, h5py and other large packages.
 _MODULES = {
+    "_output._notes": ("ConsimWarning",),
     "built_in": ("dataset", "network"),
     "callbacks": ("Callback", "EarlyStopping"),
     "comparisons": ("Diff", "diff", "report", "table"),
@@ -136,3 +120,8 @@ def __getattr__(name: str) -> Any:
 
 def __dir__() -> list[str]:
     return __all__
+
+
+# Python reads -W and PYTHONWARNINGS before it can import installed packages, so it skips the options for this category.
+if _options := [one for one in sys.warnoptions if one.split(":")[2:3] == ["consim.ConsimWarning"]]:
+    vars(warnings)["_processoptions"](_options)

@@ -21,7 +21,7 @@ Source = Union[Result, str, os.PathLike[str]]
 def path_of(result: Source, argument: str = "result") -> str:
     if not isinstance(result, (Result, str, os.PathLike)):
         raise _engine.InputError(f"{argument}: found {type(result).__name__}; expected a consim.Result or a path")
-    return os.fspath(result.path if isinstance(result, Result) else result)
+    return os.fspath(result._file if isinstance(result, Result) else result)
 
 
 def paths_of(results: Source | Iterable[Source]) -> list[str]:

@@ -99,7 +99,7 @@ def evaluate(
     options.threads, options.device = work.workers, str(device)
     if model is None:
         runs.task_of(work)  # rejects the arguments that need a model
-    path, notes = path_of(result), []
+    path, notes = str(pathlib.Path(path_of(result)).absolute()), []  # the model may change the working directory
     with contextlib.ExitStack() as stack:
         stack.enter_context(identity.as_stored([pathlib.Path(path)]))
         runners = runs.Runners(work, stack)

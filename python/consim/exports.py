@@ -69,6 +69,8 @@ def export(
     for name, one in {"model": model, "csv": csv, "hdf5": hdf5, "tensorboard": tensorboard}.items():
         if one is not None and not isinstance(one, (str, os.PathLike)):
             raise _engine.InputError(f"{name}: found {type(one).__name__}; expected the path to write to")
+        if one == "":
+            warn_caller(f"{name} has no effect, since it is empty; expected the path to write to")
     outputs = [os.fspath(one or "") for one in (model, csv, hdf5, tensorboard)]
     node = None if node is None else operator.index(node)
     tables, logs, keys, step, mean, deviation = _engine.export(

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs, topologies
 from consim._output import _notes
+from consim.comparisons import path_of
 from consim.results import Result
 
 if TYPE_CHECKING:
@@ -80,7 +81,7 @@ def validate(
     """
     stored = None
     if isinstance(scenario, (str, os.PathLike, Result)) and not (set or training):
-        stored = _engine.validate_keys_only(os.fspath(scenario.path if isinstance(scenario, Result) else scenario))
+        stored = _engine.validate_keys_only(path_of(scenario))
     answer = _warned(stored) if stored else _ask(_engine.validate, scenario, set, training)
     resolved: dict[str, Any] = answer["scenario"]
     return resolved
@@ -328,7 +329,7 @@ def rank_topologies(
 
 
 def _graphs_of(graphs: Iterable[Any]) -> tuple[list[Any], dict[str, str]]:
-    """Returns the graphs for the engine, and a label for the name of each one that was stored in a cache file."""
+    """Returns the graphs for the engine, and a label for the name of each one whose path the caller hasn't given."""
     if isinstance(graphs, (str, os.PathLike, Mapping, Result, topologies.Topology)) or any(
         hasattr(graphs, name) for name in ("edges", "shape")
     ):
@@ -339,6 +340,9 @@ def _graphs_of(graphs: Iterable[Any]) -> tuple[list[Any], dict[str, str]]:
     for place, graph in enumerate(graphs):
         spec = graph.keys if isinstance(graph, topologies.Topology) else graph
         specs.append(spec if isinstance(spec, str) else topologies.described(spec))
+        if isinstance(graph, topologies.Topology) and graph._anchored:
+            labels[_engine.topology_name(graph._anchored)] = _engine.topology_name(spec)
+            specs[-1] = graph._anchored
         if not isinstance(spec, (str, Mapping)) or (spec is not graph and isinstance(spec, dict) and "path" in spec):
             labels[_engine.topology_name(specs[-1])] = f"graphs[{place}]"
     return specs, labels

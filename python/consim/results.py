@@ -9,9 +9,7 @@ import operator
 import os
 import pathlib
 import re
-import shutil
 import time
-import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -24,6 +22,7 @@ from consim._output._notes import warn_caller
 from consim._output._result_file import opened as _open
 from consim._output._result_file import repaired_copy as _repaired_copy
 from consim._output._result_file import source as _source
+from consim._output.temporary import TemporaryFolder
 from consim.explanations import Explanation
 
 if TYPE_CHECKING:
@@ -69,8 +68,12 @@ class Result:
 
     docs/result-file.md describes every table and column.
 
+    A result can be copied, pickled and returned from a process pool. Its pickle names the file. If the file is
+    temporary, the pickle holds its contents instead, and the loaded result has a temporary file of its own. A temporary
+    file is deleted with the last copy of the result, but not while a fork that has inherited it is running.
+
     Attributes:
-        path: The result file.
+        path: The result file, as it was given. The result keeps reading that file if the working directory changes.
         summary: The summary of a run that `consim.run` has just finished; empty for an opened file.
 
     Example:
@@ -78,20 +81,40 @@ class Result:
         >>> distance = result.steps.set_index("step")["consensus_distance"]
     """
 
+    _directory = pathlib.Path()  # the working directory to which `path` is relative
+    _folder: TemporaryFolder | None = None
+
     def __init__(
         self,
         path: str | os.PathLike[str],
         summary: dict[str, Any] | None = None,
         folder: str | None = None,
         model: nn.Module | None = None,
+        directory: str | None = None,
     ) -> None:
         # `folder` holds a temporary result and is deleted with this object. `model` is the custom model, if any.
         self.path = pathlib.Path(path)
+        if not self.path.is_absolute():
+            self._directory = pathlib.Path(directory or os.getcwd())
         self.summary = summary or {}
         self._template = None if model is None else state_dicts.Template(model)
-        self._origin: Result | None = None  # the same file before it was resumed, which may own its folder
         if folder is not None:
-            weakref.finalize(self, shutil.rmtree, folder, ignore_errors=True)
+            self._folder = TemporaryFolder(folder)
+
+    @property
+    def _file(self) -> pathlib.Path:
+        """The path of the result file from any working directory."""
+        return self._directory / self.path
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "_former_folder": self._folder and self._folder.path}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        former = vars(self).pop("_former_folder", None)
+        if self._folder and self._folder.path != former and self._file.parent == former:
+            self.path = self._folder.path / self.path.name
+            self.summary = {**self.summary, "output": str(self.path)}
 
     def _read(self, take: Callable[[h5py.File], Value]) -> Value:
         def read(path: pathlib.Path) -> Value:
@@ -105,17 +128,17 @@ class Result:
         end, is_final, may_repair = time.monotonic() + PATIENCE, False, True
         while True:
             try:
-                return read(self.path)
+                return read(self._file)
             except (FileNotFoundError, _engine.InputError):
                 raise
             except Exception as error:
                 if is_final:
                     raise
-                is_abandoned = _engine.supports_locks(str(self.path)) and not _engine.writer_lives(str(self.path))
+                is_abandoned = _engine.supports_locks(str(self._file)) and not _engine.writer_lives(str(self._file))
                 is_late = time.monotonic() > end
                 if may_repair and isinstance(error, (OSError, RuntimeError)) and (is_abandoned or is_late):
                     may_repair = False
-                    with contextlib.suppress(_engine.InputError), _repaired_copy(self.path) as copy:
+                    with contextlib.suppress(_engine.InputError), _repaired_copy(self._file) as copy:
                         return read(copy)
                 if is_late:
                     raise
@@ -125,7 +148,7 @@ class Result:
 
     def _has_ended(self) -> bool:
         try:
-            with _open(self.path) as file:
+            with _open(self._file) as file:
                 return bool(_attributes(file)["status"] != "running")
         except Exception:
             return False
@@ -142,9 +165,9 @@ class Result:
         Successive halving pauses the trials that it eliminates.
         """
         stored = str(self.attributes["status"])  # a killed run's file still says "running"
-        if stored in ("running", "interrupted") and not _engine.writer_lives(str(self.path)):
+        if stored in ("running", "interrupted") and not _engine.writer_lives(str(self._file)):
             with contextlib.suppress(_engine.InputError):  # another run has just begun to replace it
-                return _engine.status(str(self.path))
+                return _engine.status(str(self._file))
         return stored
 
     @property
@@ -198,7 +221,7 @@ class Result:
         Example:
             >>> saved = consim.run("quadratic-ring").explain(what_if=True).what_if["saved_seconds"]
         """
-        return Explanation(*_engine.explain(str(self.path), what_if))
+        return Explanation(*_engine.explain(str(self._file), what_if))
 
     def table(self, name: str) -> pandas.DataFrame:
         """Reads a table of the result file.

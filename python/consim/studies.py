@@ -152,7 +152,7 @@ def study(
     planned = _plan(given, options, folder)
     warn = sweeps.Warner(planned.has_caused)
     for note in planned.notes:
-        warn(note, stacklevel=3)
+        warn(note)
     stages: list[sweeps.Sweep] = []
     while not stages or planned.advance():
         source = {"file": planned.sweep_file, "text": planned.sweep_text, "base_text": planned.base_text}

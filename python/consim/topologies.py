@@ -37,9 +37,13 @@ class Topology:
         values: All fields, by name.
     """
 
+    _anchored: Any = None  # the keys with absolute paths, for later calls from another working directory
+
     def __init__(self, keys: str | dict[str, Any], eigenvalues: bool = False) -> None:
         self.keys = keys
         self.values = _engine.analyze(keys, eigenvalues)
+        if (anchored := _engine.with_absolute_paths(keys)) is not keys:
+            self._anchored = anchored
         for note in _engine.graph_file_notes(keys):
             _notes.warn_caller(note)
 
@@ -63,7 +67,7 @@ class Topology:
         """
         import numpy
 
-        rows, columns, weights = _engine.weights(self.keys, round)
+        rows, columns, weights = _engine.weights(self._anchored or self.keys, round)
         w = numpy.zeros((self.values["nodes"], self.values["nodes"]))
         w[rows, columns] = weights
         return w
@@ -174,7 +178,7 @@ def _of_matrix(matrix: Any) -> dict[str, Any]:
 def stored(lines: list[str], ending: str, key: str = "topology") -> str:
     """Writes the lines to a cached file. Equal contents have the same path, so that runs match and can resume."""
     text = "\n".join([*lines, ""])
-    base = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
+    base = os.path.abspath(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"))
     name = hashlib.sha256(text.encode()).hexdigest()[:16] + ending
     for folder in (pathlib.Path(base) / "consim/graphs", pathlib.Path(tempfile.gettempdir()) / "consim-graphs"):
         try:

@@ -8,12 +8,28 @@ import inspect
 import warnings
 from collections.abc import Iterator
 
-from consim import ConsimWarning, _engine
+from consim import _engine
 
 # The sink of the current run, and its warnings that a filter has turned into errors.
 _current: contextvars.ContextVar[tuple[_engine.Notes, list[Warning]] | None] = contextvars.ContextVar(
     "current", default=None
 )
+
+
+class ConsimWarning(UserWarning):
+    """The category of all notes and warnings of consim, such as the note on a key without effect.
+
+    A filter changes only what is shown or raised. `Result.notes` has the notes of a run in any case.
+
+    Example:
+        >>> import warnings
+        >>> with warnings.catch_warnings():
+        ...     warnings.filterwarnings("ignore", category=consim.ConsimWarning)
+        ...     consim.run("quadratic-ring", kernels=False).notes
+        ['kernels has no effect, since quadratic objectives are computed by threads on the CPU']
+    """
+
+    __module__ = "consim"
 
 
 def warn(text: str) -> None:

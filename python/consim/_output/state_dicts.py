@@ -5,6 +5,7 @@ those of `named_parameters()` and `named_buffers()`, with the markers below for 
 
 from __future__ import annotations
 
+import pickle
 import weakref
 from collections.abc import Mapping
 from typing import Any
@@ -18,6 +19,17 @@ ATTRIBUTE = "@"  # precedes the name of a plain attribute, which no state dict h
 WIDE = "+"  # ends the name of an array whose values are the sums along its last axis
 
 _copies: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()  # by the `id` of the original
+_pickled: weakref.WeakValueDictionary[int, _ByValue] = weakref.WeakValueDictionary()  # so that a pickle has each once
+
+
+class _ByValue:
+    """Is loaded from a pickle as its tensor. multiprocessing would send that in shared memory, with an open file."""
+
+    def __init__(self, tensor: Any) -> None:
+        self._tensor = tensor
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return pickle.loads, (pickle.dumps(self._tensor),)
 
 
 class Template:
@@ -29,6 +41,11 @@ class Template:
         self.stored_as = {key: names.get(id(value), key) for key, value in state.items()}  # tied weights: once
         self.dtypes = {key: getattr(value, "dtype", None) for key, value in state.items()}
         self.constants = {key: _shared_copy(value) for key, value in state.items() if not _is_trained(value)}
+
+    def __getstate__(self) -> dict[str, Any]:
+        tensors = {key: value for key, value in self.constants.items() if hasattr(value, "detach")}
+        wrapped = {key: _pickled.setdefault(id(value), _ByValue(value)) for key, value in tensors.items()}
+        return {**vars(self), "constants": {**self.constants, **wrapped}}
 
 
 def of_model(arrays: Mapping[str, Any], template: Template | None) -> dict[str, Any]:

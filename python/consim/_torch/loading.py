@@ -8,16 +8,23 @@ from typing import Any
 
 from consim import _engine
 
+owns_process = False  # whether this process is consim's own, such as that of the command
+
 
 def import_torch() -> Any:
-    """Imports PyTorch in half the time, by hiding its many permanent objects from the garbage collector."""
+    """Imports PyTorch in half the time, by hiding its many permanent objects from the garbage collector.
+
+    They stay hidden only in consim's own process, since `gc.freeze` would hide the caller's objects too."""
     if "torch" not in sys.modules:
+        was_enabled = gc.isenabled()
         gc.disable()
         try:
             require_torch()
         finally:
-            gc.freeze()
-            gc.enable()
+            if owns_process:
+                gc.freeze()
+            if was_enabled:
+                gc.enable()
     return sys.modules["torch"]
 
 

@@ -22,7 +22,7 @@ from consim.launcher._coordinator import gpus
 from consim.launcher._coordinator.copies import Copies
 from consim.launcher._coordinator.exchange import ANY_SOURCE, AmongCopies, Caller, Exchange
 from consim.launcher._coordinator.outcome import Outcome, Replicas
-from consim.launcher._coordinator.processes import Processes, ending
+from consim.launcher._coordinator.processes import Processes, ending, many_open_files
 from consim.launcher._coordinator.table import Measure, StepReport, Table
 from consim.launcher._operators import registry
 from consim.launcher._rank.program import Program
@@ -111,6 +111,7 @@ class Coordinator:
                     stack.enter_context(registry.installed())
                 stack.callback(self._table.finish)
                 stack.callback(self._disconnect)
+                stack.enter_context(many_open_files())
                 self._listener = stack.enter_context(socket.socket(socket.AF_UNIX))
                 self._processes = stack.enter_context(contextlib.closing(Processes()))
                 status, reason = self._serve()
@@ -407,7 +408,8 @@ class Coordinator:
 
     def on_fail(self, rank: _Rank, reason: str, traceback: str) -> None:
         log = self._run.settings()["log"]
-        with open(log, "a", errors="replace") if log else contextlib.nullcontext(sys.stderr) as stream:
+        file = open(log, "a", encoding="utf-8", errors="replace") if log else contextlib.nullcontext(sys.stderr)
+        with file as stream:
             print(traceback, end="", file=stream, flush=True)
         raise Failure(reason)
 

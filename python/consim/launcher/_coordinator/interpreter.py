@@ -20,7 +20,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from consim import _engine
-from consim._torch.loading import import_torch
+from consim._torch import loading
 from consim.launcher import context
 
 _START = (
@@ -60,7 +60,7 @@ def run(
     import torch
 
     function = context.launched_function.get()
-    arguments = dict(what), options.resume, options.overwrite, options.device, marker
+    arguments = {**what, "output": str(options.output)}, options.resume, options.overwrite, options.device, marker
     settings = torch.get_default_dtype(), torch.are_deterministic_algorithms_enabled()
     settings += (torch.is_deterministic_algorithms_warn_only_enabled(),)  # type: ignore[assignment]
     with tempfile.TemporaryDirectory(prefix="consim-launch-") as folder:
@@ -104,7 +104,8 @@ def _wait(process: subprocess.Popen[bytes], message: bytes) -> None:
 def main(folder: str) -> None:
     os.setpgid(0, 0)  # the caller passes a terminal's Ctrl-C on
     ctypes.CDLL(None).prctl(_SET_PARENT_DEATH_SIGNAL, signal.SIGKILL)
-    torch = import_torch()
+    loading.owns_process = True
+    torch = loading.import_torch()
     with open(os.path.join(folder, "request"), "rb") as file:
         (what, resume, overwrite, device, marker), call, (dtype, is_deterministic, warn_only) = pickle.load(file)
     torch.set_default_dtype(dtype)

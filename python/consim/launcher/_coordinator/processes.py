@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import concurrent.futures
+import contextlib
 import gc
 import multiprocessing
 import os
@@ -12,7 +13,7 @@ import socket
 import tempfile
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from multiprocessing.process import BaseProcess
 
 from consim import _engine
@@ -22,6 +23,26 @@ from consim import _engine
 _GUARD = """trap '' HUP INT TERM; read -r _; kill -TERM 0; sleep 0.1; rm -rf -- "$0"; kill -KILL 0"""
 GRACE = 10  # seconds
 
+_limit_lock = threading.Lock()
+_callers_limits: list[tuple[int, int]] = []  # the same limit on open files, once for each launch in progress
+os.register_at_fork(before=_limit_lock.acquire, after_in_parent=_limit_lock.release, after_in_child=_limit_lock.release)
+
+
+@contextlib.contextmanager
+def many_open_files() -> Iterator[None]:
+    """Raises the limit on open files until the last concurrent launch ends, since each rank takes several."""
+    with _limit_lock:
+        limit = _callers_limits[0] if _callers_limits else resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (limit[1], limit[1]))
+        _callers_limits.append(limit)
+    try:
+        yield
+    finally:
+        with _limit_lock:
+            _callers_limits.pop()
+            if not _callers_limits:
+                resource.setrlimit(resource.RLIMIT_NOFILE, limit)
+
 
 class Processes:
     """A process group and a temporary folder, which a guard process removes even after `kill -9`."""
@@ -29,8 +50,6 @@ class Processes:
     def __init__(self) -> None:
         if multiprocessing.current_process().daemon:
             raise _engine.InputError("launch can't start ranks from a multiprocessing.Pool; use ProcessPoolExecutor")
-        most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # each rank takes several descriptors
         self.folder = os.path.abspath(tempfile.mkdtemp(prefix="consim-launch-"))
         self.started: list[BaseProcess] = []
         reading, self._alive = os.pipe()
@@ -52,7 +71,8 @@ class Processes:
             except Exception as error:
                 outcome.set_exception(error)
 
-        threading.Thread(target=fork, name="MainThread").start()
+        (thread := threading.Thread(target=fork, name="MainThread")).start()
+        thread.join()
         outcome.result()
         self.started.append(process)
 
@@ -81,6 +101,7 @@ class Processes:
             process.kill()
         for process in self.started:
             process.join()
+        self.started.clear()  # closes their pipes
         os.write(self._alive, b"\n")  # another fork of this process may hold the pipe open
         os.close(self._alive)
         os.waitpid(self._guard, 0)

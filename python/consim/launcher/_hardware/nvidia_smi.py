@@ -18,8 +18,9 @@ def put_on_path(folder: str, gpus: Sequence[tuple[str, int, float]]) -> None:
     """Creates the command for GPUs with these names, bytes and compute capabilities. Processes may share the folder."""
     if not os.path.exists(path := os.path.join(folder, "nvidia-smi")):
         os.makedirs(folder, exist_ok=True)
-        with open(draft := f"{path}.{os.getpid()}", "w") as file:
-            file.write(f'#!/bin/sh\nexec {shlex.join([sys.executable, "-IS", __file__, json.dumps(gpus)])} "$@"\n')
+        with open(draft := f"{path}.{os.getpid()}", "wb") as file:
+            command = shlex.join([sys.executable, "-IS", __file__, json.dumps(gpus)])
+            file.write(os.fsencode(f'#!/bin/sh\nexec {command} "$@"\n'))
         os.chmod(draft, 0o700)
         os.replace(draft, path)
     if not (others := os.environ.get("PATH", os.defpath)).startswith(folder + os.pathsep):
