@@ -5,47 +5,49 @@ import math
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
 
-import pytest
 import torch
-from environment import IS_CURRENT
+from environment import current
 from launched import libraries
 from numpy.testing import assert_allclose, assert_array_equal
 
 import consim
 
 # The environment of the tests has Accelerate and Transformers, and pins the dependencies that these share with them.
-PACKAGES = (
-    "lightning==2.6.6 lightning-utilities torchmetrics deepspeed==0.20.4 einops hjson msgpack ninja py-cpuinfo "
-    "torchtitan==0.2.2 torchdata tomli tyro docstring_parser typeguard datasets==5.2.0 dill==0.4.1 pyarrow "
-    "multiprocess==0.70.19 aiohttp aiohappyeyeballs aiosignal attrs frozenlist multidict propcache yarl"
-)
+PACKAGES = {
+    "libraries": (
+        "lightning==2.6.6 lightning-utilities==0.15.3 torchmetrics==1.9.0 deepspeed==0.20.4 einops==0.8.2 hjson==3.1.0 "
+        "msgpack==1.2.4 ninja==1.13.2 py-cpuinfo==9.0.0"
+    ),
+    "torchtitan": (
+        "torchtitan==0.2.2 torchdata tomli tyro docstring_parser typeguard datasets==5.2.0 dill==0.4.1 pyarrow einops "
+        "multiprocess==0.70.19 aiohttp aiohappyeyeballs aiosignal attrs frozenlist multidict propcache yarl"
+    ),
+}
 NEED_GPUS = {"accelerate_fsdp", "trainer_fsdp"}  # with gloo, these silently use DDP
 SHARDED = {*NEED_GPUS, "zero_3"}
 
 
-@pytest.fixture(scope="module")
-def environment():
-    folder = os.path.join(sys.prefix, "launched-libraries")
-    if not os.path.exists(marker := os.path.join(folder, "installed")) or open(marker).read() != PACKAGES:
-        pip = ["/usr/bin/python3", "-m", "pip", "install", "--quiet", "--no-deps", "--no-compile", "--upgrade"]
-        subprocess.run([*pip, "--target", folder, *PACKAGES.split()], check=True)
-        with open(marker, "w") as file:
-            file.write(PACKAGES)
-    return {**os.environ, "PYTHONPATH": os.pathsep.join([*sys.path, folder]), "HF_HOME": "cache"}
+def environment_with(group):
+    """Installs a group of packages in its own folder, once. Returns the environment variables that add it."""
+    folder = pathlib.Path(sys.prefix, f"launched-{group}")
+    if not (marker := folder / "installed").exists() or marker.read_text() != PACKAGES[group]:
+        shutil.rmtree(folder, ignore_errors=True)
+        pip = ["/usr/bin/python3", "-m", "pip", "install", "--quiet", "--no-deps", "--no-compile"]
+        subprocess.run([*pip, "--target", folder, *PACKAGES[group].split()], check=True)
+        marker.write_text(PACKAGES[group])
+    path = os.pathsep.join([*sys.path, str(folder)])
+    # Without cached bytecode, every rank would compile the libraries again.
+    return {**os.environ, "PYTHONPATH": path, "PYTHONDONTWRITEBYTECODE": "", "HF_HOME": "cache"}
 
 
-# With unittest's decorator, pytest 7 would still run the fixture, which installs packages.
-@pytest.mark.skipif(not IS_CURRENT, reason="needs a current PyTorch")
+@current
 class Libraries(unittest.TestCase):
-    @pytest.fixture(autouse=True)
-    def use(self, environment):
-        self.environment = environment
-
     def launch(self, name):
         with open("cluster.toml", "w") as file:
             file.write("topology.nodes = 2")
@@ -57,39 +59,51 @@ class Libraries(unittest.TestCase):
     def setUp(self):
         self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
 
-    def parameters(self):
+    def parameters(self, name):
         """Returns and removes what the ranks have saved."""
-        files = [pathlib.Path(f"{rank}.pt") for rank in range(libraries.RANKS)]
+        files = [pathlib.Path(f"{name}-{rank}.pt") for rank in range(libraries.RANKS)]
         rows = torch.stack([torch.load(one) for one in files])
         for one in files:
             one.unlink()
         return rows
 
-    def with_gloo(self, name):
+    def with_gloo(self, names):
+        """Returns the parameters of each program. They share one job, since starting it takes longer than they do."""
         words = [sys.executable, "-m", "torch.distributed.run", "--standalone", "--local-addr=127.0.0.1"]
-        words += [f"--nproc-per-node={libraries.RANKS}", libraries.__file__, name]
+        words += [f"--nproc-per-node={libraries.RANKS}", libraries.__file__, *names]
         on_cpu = {"CUDA_VISIBLE_DEVICES": "", "ACCELERATE_USE_CPU": "true", "DS_ACCELERATOR": "cpu"}
         done = subprocess.run(words, env={**self.environment, **on_cpu}, capture_output=True, text=True, timeout=600)
         self.assertEqual(done.returncode, 0, done.stderr)
-        return self.parameters()
+        return {name: self.parameters(name) for name in names}
+
+    def launch_and_check(self, name):
+        """Asserts that a launch equals gradient descent and measures its consensus. Returns the ranks' parameters."""
+        result, _ = self.launch(name)
+        rows = self.parameters(name)
+        # Float32 sums in another order: each of three steps may round a parameter below 1 by about 1e-7.
+        assert_allclose(rows, libraries.reference().expand_as(rows), atol=1e-6)
+        distance = float((rows - rows.mean(0)).square().sum(1).mean().sqrt())
+        distances = result.steps.consensus_distance
+        if name == "zero_3":  # whose parameters are whole after some forward passes
+            distances = distances.fillna(distance)
+        assert_array_equal(distances, [math.nan if name in NEED_GPUS else distance] * libraries.STEPS)
+        self.assertEqual(any("sharded" in one for one in result.notes), name in SHARDED)
+        return rows
 
     def test_each_equals_gloo_and_gradient_descent_on_the_global_batch(self):
-        for name in sorted(libraries.PROGRAMS.keys() - {"torchtitan"}):
+        self.environment = environment_with("libraries")
+        for name, real in self.with_gloo(sorted(libraries.PROGRAMS.keys() - {"torchtitan", *NEED_GPUS})).items():
             with self.subTest(name):
-                result, _ = self.launch(name)
-                rows = self.parameters()
-                # Float32 sums in another order: each of three steps may round a parameter below 1 by about 1e-7.
-                assert_allclose(rows, libraries.reference().expand_as(rows), atol=1e-6)
-                if name not in NEED_GPUS:
-                    assert_array_equal(rows, self.with_gloo(name))  # a sum of two numbers has no order
-                distance = float((rows - rows.mean(0)).square().sum(1).mean().sqrt())
-                distances = result.steps.consensus_distance
-                if name == "zero_3":  # whose parameters are whole after some forward passes
-                    distances = distances.fillna(distance)
-                assert_array_equal(distances, [math.nan if name in NEED_GPUS else distance] * libraries.STEPS)
-                self.assertEqual(any("sharded" in one for one in result.notes), name in SHARDED)
+                assert_array_equal(self.launch_and_check(name), real)  # a sum of two numbers has no order
+
+    def test_fsdp_equals_gradient_descent_on_the_global_batch(self):
+        self.environment = environment_with("libraries")
+        for name in sorted(NEED_GPUS):
+            with self.subTest(name):
+                self.launch_and_check(name)
 
     def test_torchtitan_has_the_losses_that_it_logs(self):
+        self.environment = environment_with("torchtitan")
         result, printed = self.launch("torchtitan")
         logged = dict(re.findall(r"step: +(\d+) .*?loss: +([\d.]+)", printed))
         # It divides by the tokens of all ranks, and prints five decimals.

@@ -38,12 +38,18 @@ class Reference(unittest.TestCase):
                     loss = float(case.loss(case.model.eval()(case.inputs), case.targets))
                 self.assertAlmostEqual(result.evaluations.test_loss.iloc[-1], loss, delta=TOLERANCE * loss)
 
-    def test_each_idiom_trains_as_in_pytorch(self):
+    def compare_each_idiom(self, **options):
         for name in idioms.IDIOMS:
             with self.subTest(name):
                 setup = Setup(steps=7, batch_size=8, optimizer="adamw")
-                result, _ = reference.compare(functools.partial(idioms.build, name), setup, TOLERANCE)
+                result, _ = reference.compare(functools.partial(idioms.build, name), setup, TOLERANCE, **options)
                 self.assertEqual(result.notes, [])
+
+    def test_each_idiom_trains_as_in_pytorch(self):
+        self.compare_each_idiom(workers=())
+
+    def test_each_idiom_is_bitwise_reproducible_with_threads_and_processes(self):
+        self.compare_each_idiom()
 
     def test_the_comparison_fails_if_a_result_lacks_the_state_of_the_loss(self):
         make = functools.partial(idioms.build, "loss_with_parameters")

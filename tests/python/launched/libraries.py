@@ -1,4 +1,4 @@
-"""Trains one small model with a library's usual GPU settings: libraries.py NAME. Each rank saves its parameters.
+"""Trains one small model with a library's usual GPU settings: libraries.py NAME... Each rank saves its parameters.
 
 Under torchrun without a GPU, the libraries use gloo."""
 
@@ -151,4 +151,5 @@ PROGRAMS = {
 }
 
 if __name__ == "__main__":
-    torch.save(values(PROGRAMS[sys.argv[1]]()), f"{dist.get_rank()}.pt")
+    for name in sys.argv[1:]:
+        torch.save(values(PROGRAMS[name]()), f"{name}-{dist.get_rank()}.pt")
