@@ -43,15 +43,22 @@ REQUIRED = ["python_[!d]*", "python_debian_*", "pip_*"]
 REASON = re.compile(r"""\bskipped(?: (['"])(?P<quoted>.*)\1|: (?P<plain>.*))$""", re.MULTILINE)
 
 
-def reasons(test: ElementTree.Element) -> list[str]:
+def reasons(output: str, has_not_run: bool) -> list[str]:
     """Finds unittest's "skipped 'reason'", and the "skipped: reason" of pytest (tests/conftest.py) and of programs."""
-    output = test.findtext("system-out") or ""
     found = [match["quoted"] or match["plain"] or "" for match in REASON.finditer(output)]
     counted = sum(map(int, re.findall(r"^(?:OK|FAILED) \(.*skipped=(\d+)", output, re.MULTILINE)))
-    has_not_run = test.get("status") in ("notrun", "disabled")
     if len(found) < max(counted, has_not_run):
         found.append("no reason is printed; unittest needs -v")
     return found
+
+
+def unexpected(name: str, output: str, has_not_run: bool, expected: list[tuple[str, str]]) -> Iterator[str]:
+    """Yields a message for each unexpected skip of a test, and prints the expected ones."""
+    for reason in sorted(set(reasons(output, has_not_run))):
+        if any(fnmatch.fnmatch(name, which) and fnmatch.fnmatch(reason, why) for which, why in expected):
+            print(f"{name}: skipped as expected: {reason}")
+        else:
+            yield f"{name}: skipped unexpectedly: {reason}"
 
 
 def problems(report: ElementTree.Element) -> Iterator[str]:
@@ -60,11 +67,8 @@ def problems(report: ElementTree.Element) -> Iterator[str]:
         if not fnmatch.filter(tests, pattern):
             yield f"{pattern}: there is no such test"
     for name, test in tests.items():
-        for reason in sorted(set(reasons(test))):
-            if any(fnmatch.fnmatch(name, which) and fnmatch.fnmatch(reason, why) for which, why in EXPECTED):
-                print(f"{name}: skipped as expected: {reason}")
-            else:
-                yield f"{name}: skipped unexpectedly: {reason}"
+        has_not_run = test.get("status") in ("notrun", "disabled")
+        yield from unexpected(name, test.findtext("system-out") or "", has_not_run, EXPECTED)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """Connects pytest to CTest, which starts it once for each file (cmake/ConsimTest.cmake).
 
 CONSIM_TIER=first or second runs only the cases of that tier. Without it, all cases run.
+--slice=K/N runs every Nth of these cases, starting with the Kth (.ci/rotation.py).
 """
 
 import gc
@@ -14,6 +15,7 @@ SKIPPED = 77  # the exit code that CTest shows as skipped
 
 def pytest_addoption(parser):
     parser.addoption("--second-tier", action="append", default=[], help="a method or class of the second tier")
+    parser.addoption("--slice", default="1/1", help="K/N runs every Nth case, starting with the Kth")
 
 
 def pytest_configure():
@@ -38,14 +40,17 @@ def pytest_collection_modifyitems(config, items):
     listed, tier = set(config.getoption("--second-tier")), os.environ.get("CONSIM_TIER")
     if tier not in (None, "first", "second"):
         raise pytest.UsageError(f"CONSIM_TIER: found {tier!r}; expected first or second")
-    if not (listed and items):
+    if not items:
         return
     if stale := listed.difference(*map(_names, items)):
         raise pytest.UsageError(f"tests/second_tier.txt: there is no {', '.join(sorted(stale))}")
-    if tier:
-        others = [item for item in items if tier != ("second" if _names(item) & listed else "first")]
-        config.hook.pytest_deselected(items=others)
-        items[:] = [item for item in items if item not in others]
+    kept = items
+    if tier and listed:
+        kept = [item for item in items if tier == ("second" if _names(item) & listed else "first")]
+    number, count = map(int, config.getoption("--slice").split("/"))
+    kept = kept[number - 1 :: count]
+    config.hook.pytest_deselected(items=[item for item in items if item not in kept])
+    items[:] = kept
 
 
 def pytest_terminal_summary(terminalreporter):
