@@ -1,10 +1,12 @@
 """How well the workers of the Python package use the cores.
 
-    PYTHONPATH=build/release/python python3 bench/workers.py build/release/apps/consim [quickstart] [estimate]
+    PYTHONPATH=build/release/python python3 bench/workers.py build/release/apps/consim [quickstart] [estimate] [dataset]
 
 quickstart  Samples per second of the quickstart: from pip and native with two workers, and as two concurrent runs from
             pip with one worker each. The cases alternate, each in a new process, and the table shows medians.
 estimate    The speedup over one worker that 64 nodes could reach on 16 and 64 cores. Needs `cc`.
+dataset     Samples per second of a CNN with dropout and two workers, for a self-contained Dataset, for one that the
+            calling process has to read, and for a step with a side effect. `--against` adds another version.
 
 The estimate uses CPU times per gradient, as differences between a long and a short run. With one worker, the time is
 S. With 16 workers, it is T in all processes, of which the calling process holds Python's lock for L, and the engine's
@@ -20,6 +22,7 @@ import concurrent.futures
 import ctypes
 import dataclasses
 import json
+import os
 import pathlib
 import resource
 import statistics
@@ -31,6 +34,8 @@ from collections.abc import Callable
 
 import numpy
 import peers
+import torch
+from torch import Tensor, nn
 
 import consim
 
@@ -72,6 +77,55 @@ def quickstart(program: str, rounds: int) -> None:
     found = [[case() for case in cases.values()] for _ in range(rounds)]
     ours, native, apart = map(statistics.median, zip(*found))
     print(f"quickstart from pip {ours:.0f} samples/s: {ours / native:.2f} of native, {ours / apart:.2f} of two runs")
+
+
+class Images(torch.utils.data.Dataset[tuple[Tensor, int]]):
+    """Random images, which are shifted and flipped when they are read."""
+
+    def __init__(self, is_self_contained: bool) -> None:
+        self.images = torch.randint(256, (peers.SAMPLES, 3, 40, 40), dtype=torch.uint8)
+        self.connection = None if is_self_contained else sys.stdin
+
+    def __len__(self) -> int:
+        return len(self.images)
+
+    def __getitem__(self, index: int) -> tuple[Tensor, int]:
+        top, left, flips = torch.randint(8, (3,)).tolist()
+        image = self.images[index, :, top : top + 32, left : left + 32] / 255
+        return image.flip(2) if flips % 2 else image, index % 10
+
+
+def dropout_rate(case: str) -> float:
+    blocks = [(nn.Conv2d(a, b, 3, padding=1), nn.ReLU(), nn.MaxPool2d(2)) for a, b in ((3, 32), (32, 64))]
+    model = nn.Sequential(*blocks[0], *blocks[1], nn.Flatten(), nn.Dropout(0.2), nn.Linear(64 * 8 * 8, 10))
+    data, sizes = Images(case != "read by the caller"), []
+
+    def logging_loss(outputs: Tensor, targets: Tensor) -> Tensor:
+        sizes.append(len(targets))
+        return nn.functional.cross_entropy(outputs, targets)
+
+    scenario = {
+        "topology": {"family": "ring", "nodes": 8},
+        "workload": {"batch_size": peers.BATCH},
+        "run": {"steps": 30, "evaluate_every_epochs": 0, "test_samples_evaluated": 10, "train_samples_evaluated": 10},
+    }
+    loss = logging_loss if case == "side effect" else nn.functional.cross_entropy
+    result = consim.run(scenario, model=model, loss=loss, train=data, test=data, threads=2, progress=False)
+    return float(result.summary["samples_per_second"])
+
+
+def dataset(rounds: int, against: str | None) -> None:
+    def rate(case: str, folder: str) -> float:
+        paths = filter(None, [folder, str(pathlib.Path(__file__).parent), os.environ.get("PYTHONPATH")])
+        command = [sys.executable, "-W", "ignore", "-c", f"import workers; print(workers.dropout_rate({case!r}))"]
+        environment = os.environ | {"PYTHONPATH": os.pathsep.join(paths)}
+        return float(subprocess.run(command, env=environment, stdout=subprocess.PIPE, check=True).stdout)
+
+    for case in ("self-contained", "read by the caller", "side effect"):
+        found = [[rate(case, folder) for folder in ["", *filter(None, [against])]] for _ in range(rounds)]
+        ours, *others = map(statistics.median, zip(*found))
+        compared = "".join(f", {ours / other:.2f} of the other version's {other:.0f}" for other in others)
+        print(f"{case:20}{ours:.0f} samples/s{compared}", flush=True)
 
 
 def load_sampler() -> ctypes.CDLL:
@@ -131,15 +185,18 @@ def estimate() -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", help="path of the native consim executable")
-    parser.add_argument("parts", nargs="*", default=["quickstart", "estimate"])
+    parser.add_argument("parts", nargs="*", default=["quickstart", "estimate", "dataset"])
+    parser.add_argument("--against", metavar="FOLDER", help="folder of another version of the Python package")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
-    if unknown := set(options.parts) - {"quickstart", "estimate"}:
+    if unknown := set(options.parts) - {"quickstart", "estimate", "dataset"}:
         parser.error(f"unknown parts: {sorted(unknown)}")
     if "quickstart" in options.parts:
         quickstart(options.program, options.rounds)
     if "estimate" in options.parts:
         estimate()
+    if "dataset" in options.parts:
+        dataset(options.rounds, options.against)
 
 
 if __name__ == "__main__":

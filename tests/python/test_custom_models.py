@@ -13,7 +13,7 @@ import idioms
 import numpy
 import reference
 import torch
-from environment import current, forks
+from environment import current
 from idioms import Linear
 from reference import Setup, simulate
 from torch import nn
@@ -254,13 +254,6 @@ class Messages(unittest.TestCase):
         self.assert_rejected(case, "the loss depends on calls, .* make it an attribute")
         case.loss = functools.partial(annealed, rate=0)
         self.assert_noted(case, "a step changes calls, which is outside the model")
-
-    @forks
-    def test_a_log_outside_the_model_sees_all_threads(self):
-        case, log = idioms.build(), []
-        case.loss = lambda outputs, targets: log.append(len(targets)) or F.cross_entropy(outputs, targets)
-        self.assert_noted(case, "threads take turns, so that all steps can update log", threads=2)
-        self.assertGreaterEqual(log.count(4), 4 * 3)
 
     def test_what_no_optimizer_would_train_is_named(self):
         class Replacing(Linear):

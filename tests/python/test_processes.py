@@ -15,6 +15,7 @@ from torch.nn import functional as F
 
 import consim
 from consim._gradients import processes
+from consim._torch import devices
 
 SCENARIO = {
     "topology": {"family": "ring", "nodes": 4},
@@ -53,6 +54,7 @@ def deadlocked(is_affected):
 @forks
 class Forks(unittest.TestCase):
     def tearDown(self):
+        processes.can_train_in_forks.cache_clear()
         deadline = time.monotonic() + 30
         while multiprocessing.active_children() and time.monotonic() < deadline:
             time.sleep(0.01)
@@ -69,6 +71,22 @@ class Forks(unittest.TestCase):
         with deadlocked(lambda _: True), mock.patch.object(processes, "_START_TIMEOUTS", (0.01, 0.01)):
             self.assertRaisesRegex(RuntimeError, "didn't start in 2 attempts.*threads=1", trajectory_hash, processes=2)
             trajectory_hash(threads=1)  # the message's remedy needs no fork
+
+    def test_amd_gpus_are_counted_in_a_fork(self):
+        """Without amdsmi, counting them initializes the driver, after which forks can't use them."""
+        parent = os.getpid()
+
+        def count():
+            self.assertNotEqual(os.getpid(), parent)
+            return 2
+
+        with (
+            mock.patch.object(torch.version, "hip", "7.0"),
+            mock.patch.dict(devices._counts, clear=True),
+            mock.patch.multiple(torch.cuda, device_count=count, _is_in_bad_fork=bool),
+            mock.patch("torch._C._cuda_getDeviceCount", count, create=True),
+        ):
+            self.assertEqual(devices.all_gpus(), ["cuda:0", "cuda:1"])
 
     def test_threads_replace_forks_that_cannot_run_autograd(self):
         parent, start_autograd = os.getpid(), processes.start_autograd

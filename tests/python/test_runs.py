@@ -1,5 +1,6 @@
 """consim.run with networks, data and losses of one's own."""
 
+import contextlib
 import multiprocessing
 import os
 import pathlib
@@ -160,6 +161,11 @@ class Runs(unittest.TestCase):
             resumed = train(longer, model, output=output, resume=True, threads=2)
             whole = train(longer, model, threads=1)
             self.assertEqual(resumed.attributes["trajectory_hash"], whole.attributes["trajectory_hash"])
+
+    def test_an_empty_output_means_a_temporary_file(self):
+        with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
+            result = consim.run("quadratic-ring", set={"run.steps": 10}, output="")
+            self.assertEqual((os.listdir(), len(result.steps)), ([], 1))
 
     def test_a_result_that_is_open_can_be_replaced(self):
         """As when a cell of a notebook runs again."""

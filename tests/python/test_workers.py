@@ -3,14 +3,12 @@
 import itertools
 import os
 import pathlib
-import queue
 import socket
 import tempfile
 import unittest
 import warnings
 from unittest import mock
 
-import numpy
 import torch
 from environment import forks
 from torch import nn
@@ -94,24 +92,6 @@ class Choice(unittest.TestCase):
         self.assertEqual([one.steps.elsewhere.mean() for one in results], [1, 0])
         self.assertEqual(*map(bits, results))
 
-    def test_a_step_that_writes_to_a_queue_or_a_file_loses_nothing(self):
-        def written_to(write):
-            def step(model, batch, context):
-                if model.training and context.step == 2:
-                    write(f"{context.node}\n")
-                return F.cross_entropy(model(batch[0]), batch[1])
-
-            with as_if_long():
-                run(small, step=step, threads=2)
-
-        lines = queue.SimpleQueue()
-        written_to(lambda text: lines.put(text))
-        self.assertEqual({lines.get_nowait() for _ in range(4)}, {f"{node}\n" for node in range(4)})
-        with tempfile.TemporaryFile("w+") as file:
-            written_to(lambda text: file.write(text))
-            file.seek(0)
-            self.assertEqual(set(file.read().split()), set("0123"))
-
     def test_a_built_in_model_forks_in_a_long_run_with_several_workers(self):
         scenario = {**SCENARIO, "workload": {"dataset": "digits", "model": "resnet8", "batch_size": 4}}
         for threads, expected in ((1, 0), (2, 2)):
@@ -119,39 +99,25 @@ class Choice(unittest.TestCase):
                 consim.run(scenario, threads=threads, progress=False)
             self.assertEqual(started.call_count, expected)
 
-    def test_code_that_shares_an_array_or_a_dataset_with_the_caller_keeps_its_threads(self):
-        losses, caller = numpy.zeros((3, 4)), os.getpid()
-
-        def step(model, batch, context):
-            loss = F.cross_entropy(model(batch[0]), batch[1])
-            if model.training:
-                losses[context.step, context.node] = loss.item()
-            return loss
+    def test_a_dataset_that_knows_its_process_is_read_in_the_callers(self):
+        caller = os.getpid()
 
         class Checked(Samples):
             def __getitem__(self, index):
                 assert os.getpid() == caller
                 return super().__getitem__(index)
 
-        with as_if_long():
-            result = run(small, step=step, threads=2)
-            numpy.testing.assert_allclose(losses.mean(1), result.steps.train_loss, 1e-12)  # the order of a sum
-            self.assertEqual(bits(run(small, Checked(), threads=2)), bits(result))
-            with_callback = run(small, step=reporting_step(), threads=2, callbacks=[lambda row: None])
-            self.assertEqual(with_callback.steps.elsewhere.max(), 0)
+        with as_if_long(), warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # reading may take as long as these steps
+            result = run(small, Checked(), step=reporting_step(), threads=2)
+        self.assertEqual(result.steps.elsewhere.min(), 1)
+        self.assertEqual(bits(result), bits(run(small, step=reporting_step(), threads=1)))
 
-    def test_a_metric_that_collects_predictions_keeps_its_threads_or_has_a_note(self):
-        def keep(outputs, targets):
-            kept.append(len(outputs))
-            return 0.0
-
-        kept = []
-        with self.assertWarnsRegex(UserWarning, "write to .*kept may be lost"):
-            run(small, metrics={"keep": keep}, processes=2)
-        self.assertEqual(kept, [])
-        with as_if_long():
-            run(small, metrics={"keep": keep}, threads=2)
-        self.assertEqual(set(kept), {len(X)})
+    def test_true_means_a_process_for_each_core(self):
+        with mock.patch.object(_engine, "usable_cores", return_value=3):
+            with mock.patch.object(processes, "Process", wraps=processes.Process) as started:
+                run(small, processes=True)
+        self.assertEqual(started.call_count, 3)
 
     def test_a_late_change_outside_the_model_has_a_note_in_a_process(self):
         log = ["start"]
@@ -161,8 +127,8 @@ class Choice(unittest.TestCase):
                 log.append("late")
             return F.cross_entropy(model(batch[0]), batch[1])
 
-        with as_if_long(), self.assertWarnsRegex(UserWarning, "changes .*log.* only in a worker process"):
-            run(small, step=step, threads=2)
+        with self.assertWarnsRegex(UserWarning, "changes .*log.* only in a worker process"):
+            run(small, step=step, processes=2)
         run(small, step=step, threads=2, processes=False)
         self.assertEqual(log.count("late"), 4)
 

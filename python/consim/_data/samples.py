@@ -249,7 +249,11 @@ class Selection(Samples):
     def __init__(self, whole: Samples, indices: numpy.ndarray) -> None:
         self.whole, self.rows = whole, torch.from_numpy(indices)
         self.labels = whole.labels[indices] if len(whole.labels) else NO_LABELS
-        self.collate, self.is_in_memory = whole.collate, whole.is_in_memory
+        self.is_in_memory = whole.is_in_memory
+
+    @property
+    def collate(self) -> Callable[[list[Any]], Any] | None:  # type: ignore[override]
+        return self.whole.collate
 
     def __len__(self) -> int:
         return len(self.rows)

@@ -300,6 +300,7 @@ class Process:
                 answer, error, notes, unread, names = self._reply()
             except KeyboardInterrupt:  # the process is in the middle of a call, so it can't take another
                 self.abandon()
+                self._training.watchdog.abandon()
                 raise
             for i in _WRITTEN.get(method, ()) if error is None else ():
                 if i not in places:

@@ -10,6 +10,7 @@ from consim._data.batches import Batch, Batches
 from consim._gradients import kernels
 from consim._gradients.nodes import LocalNodes
 from consim._gradients.plain_mlp import PlainMlp
+from consim._gradients.watchdog import Watchdog
 from consim._loss import micro_batches
 from consim._loss.objectives import Objective
 from consim._output import step_values
@@ -35,6 +36,7 @@ class Setup(Protocol):
     uses_kernels: bool
     local_nodes: LocalNodes | None  # None for a built-in model, whose rows hold all of its state
     shares_process: bool  # whether several workers do
+    watchdog: Watchdog
     evaluated: list[Rows] | None  # receives the averaged model, if callbacks want it
 
 

@@ -48,7 +48,7 @@ class Watchdog:
         self._idle_since: dict[Watched, tuple[float, float]] = {}  # a moment, and the CPU time at it
         self._reported: set[str] = set()
         self._interrupted: set[int] = set()
-        self._has_abandoned, self._ended = False, threading.Event()
+        self._is_abandoned, self._ended = False, threading.Event()
         self._thread = threading.Thread(target=self._watch, name="consim watchdog", daemon=True)
         self._thread.start()
 
@@ -56,35 +56,47 @@ class Watchdog:
         self._ended.set()
         self._thread.join()
         for delegate in self._delegates.values():
-            delegate.close()
-        if self._has_abandoned:
+            self._is_abandoned |= not delegate.close()
+        if self._is_abandoned:
             torch_state.renew_lock()
 
     def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
         """Calls a function that may block, so that a second Ctrl-C can end the wait for it."""
-        if (own := threading.get_ident()) == threading.main_thread().ident:
+        if threading.get_ident() != threading.main_thread().ident:
+            return self.delegate().call(functools.partial(function, *arguments))
+        try:
             return function(*arguments)
-        if own not in self._delegates:
+        except KeyboardInterrupt:
+            self.abandon()
+            raise
+
+    def delegate(self) -> Delegate:
+        """Returns the current thread's delegate."""
+        if (own := threading.get_ident()) not in self._delegates:
             self._delegates[own] = Delegate(self._device)
-        return self._delegates[own].call(functools.partial(function, *arguments))
+        return self._delegates[own]
+
+    def abandon(self) -> None:
+        """Ends all workers soon."""
+        self._is_abandoned = True
 
     def _watch(self) -> None:
         last = time.monotonic()
         while not self._ended.wait(_TICK):
-            if _engine.runs_are_abandoned():
-                self._abandon()
+            if self._is_abandoned or _engine.runs_are_abandoned():
+                self._end_workers()
             elif (now := time.monotonic()) - last > BLOCKED_SECONDS / 20:
                 self._report(last := now)
 
     def _workers(self) -> list[Watched]:
         return [*self._processes(), *list(self._delegates.values()), self._caller]
 
-    def _abandon(self) -> None:
-        self._has_abandoned = True
+    def _end_workers(self) -> None:
+        self.abandon()
         for worker in self._workers():
             worker.abandon()
         for thread in sys._current_frames().keys() - self._interrupted:  # the engine's may be in an endless loop
-            if _packages_in(thread)[-1:] == ["consim"]:
+            if _engine.runs_are_abandoned() and _packages_in(thread)[-1:] == ["consim"]:
                 self._interrupted.add(thread)
                 _raise_in(thread, KeyboardInterrupt)
 
@@ -180,10 +192,13 @@ class Delegate(_Thread):
             _raise_in(self._number, _Park)
             self._answers.put([None, KeyboardInterrupt()])
 
-    def close(self) -> None:
+    def close(self) -> bool:
+        """Returns whether the thread has ended."""
         self._calls.put(None)
-        if not self._is_parked:
-            self._thread.join()
+        while self._thread.is_alive() and not self._is_parked:
+            self._thread.join(_TICK)
+            self.abandon()
+        return not self._is_parked
 
 
 class _Park(BaseException):

@@ -101,14 +101,18 @@ class Worker(Evaluator):
             for module in replica.model.modules():
                 if isinstance(module, Arranged):
                     module.pixels_together = False
-            batch, size, objective = self._batches.plain(samples), self._micro_batch_size, self.objective(replica)
-            parts = [self._pair(objective, one) for one in ([batch] if size is None else batch.split(size))]
-            parts = each(parts, _contiguous)
-            with Counter(replica.model, self.precision.has_autocast) as counter:
-                for inputs, targets in parts:
-                    with self.precision.forward(is_counted=True):
-                        loss = objective.loss(objective.outputs(inputs), targets)
-                    loss.backward()
+            return self._counted_step(replica, self._batches.plain(samples))
+
+    def _counted_step(self, replica: Replica, batch: Batch) -> Counter:
+        size, objective = self._micro_batch_size, self.objective(replica)
+        parts = [self._pair(objective, one) for one in ([batch] if size is None else batch.split(size))]
+        parts = each(parts, _contiguous)
+        with Counter(replica.model, self.precision.has_autocast) as counter:
+            for inputs, targets in parts:
+                with self.precision.forward(is_counted=True):
+                    loss = objective.checked(objective.loss(objective.outputs(inputs), targets))
+                self.replicas.guards.check_leaves(replica, loss)
+                loss.backward()
         return counter
 
     def trial_step(self, rows: Rows, seed: int, batch: Batch, replica: Replica | None = None) -> tuple[Outcome, bool]:

@@ -47,13 +47,20 @@ _OUTPUT = frozenset(
 )
 
 _CONTAINERS = (dict, list, set, collections.deque, bytearray)
+_FROZEN = (tuple, frozenset, types.MappingProxyType)
 _OF_CONTAINERS = {name for kind in _CONTAINERS[:4] for name in dir(kind) if name[0] != "_"} - {
-    name for kind in (tuple, frozenset, types.MappingProxyType) for name in dir(kind)
+    name for kind in _FROZEN for name in dir(kind)
 } | {"shuffle", "insort", "setitem"}
 _OF_ARRAYS = {"at", "copyto", "fill", "out", "put", "setitem", "shuffle"}
 _OF_MODULES = {"apply", "eval", "load_state_dict", "train"}
-_OF_STATE = {"__init__", "__new__", "__post_init__"}  # they run only if the code names their class
-_UNCALLED = {"__repr__", "__str__", "__reduce__", "__reduce_ex__", "__getstate__", "__setstate__", "__deepcopy__"}
+_CONSTRUCTORS = {"__init__", "__new__", "__post_init__"}  # they run only if the code names their class
+_NOT_IN_STEPS = _CONSTRUCTORS | {"__repr__", "__str__", "__reduce__", "__getstate__", "__setstate__", "__deepcopy__"}
+_HOOKS = {round_hooks.START, round_hooks.END, "reset", "update", "compute"}  # of models and metric objects
+_FIELDS = (
+    types.MemberDescriptorType,
+    type(collections.namedtuple("Pair", "first").first),
+)  # those of slots and of named tuples
+_MANY = 256  # a container with more samples is represented by one of each type
 _ITEM_STORES = {"STORE_SUBSCR", "DELETE_SUBSCR", "STORE_SLICE"}
 _ATTRIBUTE_STORES = {"STORE_ATTR", "DELETE_ATTR"}
 
@@ -69,49 +76,59 @@ class Footprint:
 
     Attributes:
         foreign: The names of what it uses that may have any effect, such as a file, a thread or a function.
-        has_handles: Whether an object is among those.
         has_output: Whether it may write to a file.
+        names: The names of the variables and attributes in the code.
         updates_in_place: Whether it has an operator such as `+=`, which changes a tensor that it is applied to.
     """
 
     def __init__(self, shared: Mapping[str, Any], own: Mapping[str, Any], known: Footprint | None = None) -> None:
         """Searches the named objects. Each node has its own copy of those in `own`, and of the own ones of `known`."""
         self.foreign: list[str] = []
-        self.has_handles = self.has_output = self.updates_in_place = False
+        self.has_output = self.updates_in_place = False
         self._own: dict[int, Any] = dict(known._own) if known else {}
         self._seen: dict[Any, Any] = {}  # the shared objects by `id`, and the variables that the code reads
         self._held: list[_Entry] = []  # mutable objects that it doesn't just read numbers or texts from
         self._assigned: dict[Any, str] = {}  # variables, with keys as in `_seen`
-        self._names: set[str] = set()
+        self._handles: list[_Entry] = []  # objects of other libraries, which any use may change
+        self._class_fields: list[tuple[type, str]] = []
+        self.names: set[str] = set()
         self._stores: set[str] = set()
         self._visited: dict[int, Any] = {}
         self._members: list[tuple[str, _Entry]] = []  # of the user's classes, until the code uses their names
         modules = [part for one in own.values() if isinstance(one, nn.Module) for part in one.modules()]
-        self._trusted = {kind.__module__.partition(".")[0] for one in [*own.values(), *modules] for kind in _bases(one)}
+        kinds = {base for one in [*own.values(), *modules] for base in _libraries_of(type(one))}
+        self._trusted = {kind.__module__.partition(".")[0] for kind in kinds} - {"builtins", "torch"}
         self._pending = collections.deque(_Entry(value, name, True) for name, value in own.items())
         self._pending.extend(_Entry(value, name) for name, value in shared.items())
         while self._pending:
             while self._pending:
-                self._visit(self._pending.popleft())
-            is_any = not self._names.isdisjoint(("getattr", "vars", "__dict__"))
-            self._pending.extend(one for key, one in self._members if is_any or key in self._names)
-            self._members = [(key, one) for key, one in self._members if not (is_any or key in self._names)]
+                entry = self._pending.popleft()
+                try:
+                    self._visit(entry)
+                except Exception:  # such as a proxy whose object is gone
+                    self.foreign.append(entry.name)
+            is_any = not self.names.isdisjoint(("getattr", "vars", "__dict__"))
+            self._pending.extend(one for key, one in self._members if is_any or key in self.names)
+            self._members = [(key, one) for key, one in self._members if not (is_any or key in self.names)]
 
     def changes(self, reader: Footprint | None = None) -> list[str]:
         """Returns the names of the shared objects and variables that the code may change, and that `reader` uses."""
-        found = [*self._assigned.items(), *((id(one.value), one.name) for one in self._held if self._may_change(one))]
+        objects = [*self._handles, *filter(self._may_change, self._held)]
+        found = [*self._assigned.items(), *((id(one.value), one.name) for one in objects)]
+        if not self.names.isdisjoint(("type", "__class__", "classmethod")):  # `self.count += 1` changes no class
+            found += [(id(kind), f"{kind.__name__}.{key}") for kind, key in self._class_fields if key in self._stores]
         return [name for key, name in found if reader is None or key in reader._seen]
 
     def _may_change(self, held: _Entry) -> bool:
         has_items = not self._stores.isdisjoint(_ITEM_STORES)
         if isinstance(held.value, (Tensor, numpy.ndarray)):
-            in_place = (name.endswith("_") and not name.endswith("__") and name != "_" for name in self._names)
-            return has_items or any(in_place) or "data" in self._stores or not self._names.isdisjoint(_OF_ARRAYS)
+            in_place = (name.endswith("_") and not name.endswith("__") and name != "_" for name in self.names)
+            return has_items or any(in_place) or "data" in self._stores or not self.names.isdisjoint(_OF_ARRAYS)
         if isinstance(held.value, _CONTAINERS):
-            return has_items or not self._names.isdisjoint(_OF_CONTAINERS)
-        if isinstance(held.value, nn.Module) and not self._names.isdisjoint(_OF_MODULES):
+            return has_items or not self.names.isdisjoint(_OF_CONTAINERS)
+        if isinstance(held.value, nn.Module) and not self.names.isdisjoint(_OF_MODULES):
             return True
-        return bool(self._stores - _ITEM_STORES) or not self._names.isdisjoint(("setattr", "delattr", "__dict__"))
+        return bool(self._stores - _ITEM_STORES) or not self.names.isdisjoint(("setattr", "delattr", "__dict__"))
 
     def _add(self, value: Any, name: str, is_own: bool = False) -> None:
         if not _is_constant(value):
@@ -130,6 +147,7 @@ class Footprint:
         elif isinstance(value, types.FunctionType):
             self._visit_function(value, name, is_own)
         elif parts := _wrapped_by(value):
+            self.names.update(["classmethod"] if isinstance(value, classmethod) or isinstance(parts[0], type) else [])
             for part in parts:
                 self._add(part, name, is_own)
         elif inspect.isroutine(value) and not hasattr(value, "__dict__") or isinstance(value, types.BuiltinMethodType):
@@ -140,61 +158,63 @@ class Footprint:
 
     def _visit_object(self, entry: _Entry) -> None:
         value, name, is_own = entry
-        libraries = [kind for kind in _bases(value) if not self._is_trusted(_name_of(kind), is_own)]
-        is_data = isinstance(value, (*_CONTAINERS, tuple, frozenset, types.MappingProxyType))
+        kind = type(value)
         is_stateful = isinstance(value, (Iterator, torch.optim.Optimizer)) and not is_own
-        if libraries or is_stateful or isinstance(value, (memoryview, types.GeneratorType)):
-            self.foreign.append(f"{name} (of type {type(value).__name__})")
-            self.has_handles = True
-        if not (is_own or isinstance(value, (tuple, frozenset, types.MappingProxyType))):
+        is_trusted = all(self._is_trusted(_name_of(base), is_own) for base in _libraries_of(kind))
+        if is_stateful or not is_trusted or kind in (memoryview, types.GeneratorType):
+            self.foreign.append(f"{name} (of type {kind.__name__})")
+            self._handles.append(entry)
+            if is_library(kind):
+                return
+        elif not (is_own or isinstance(value, _FROZEN)):
             self._held.append(entry)
-        self._add_members(type(value), is_own)
-        for one in _items_of(value) if is_data else ():
+        self._add_members(kind)
+        for one in _items_of(value) if isinstance(value, (*_CONTAINERS, *_FROZEN)) else ():
             self._add(one, name, is_own)
         if isinstance(value, Tensor):
             self._add(compat.autograd_state(value), name, is_own)
-        is_private = type(value).__module__.startswith("torch._")  # such as the compiler's caches
-        for fields in [dict(value.named_children())] if is_private and isinstance(value, nn.Module) else ():
-            self._add(fields, name, is_own)
-        for fields in () if is_private else reach.fields_of(value):
-            for key, one in list(fields.items()):
-                if not (type(one) is collections.OrderedDict and not one):  # each module has a dozen for its hooks
-                    self._add(one, name if key.startswith("_") else f"{name}.{key}", is_own)
+        if kind.__module__.startswith("torch._"):  # the compiler's wrappers lead to all its caches
+            self._add(tuple(value.children()) if isinstance(value, nn.Module) else None, name, is_own)
+            return
+        for key, one in [item for fields in reach.fields_of(value) for item in fields.items()]:
+            if not (type(one) is collections.OrderedDict and not one):  # each module has a dozen for its hooks
+                self._add(one, name if key.startswith("_") else f"{name}.{key}", is_own)
 
     def _visit_builtin(self, function: Any, name: str, is_own: bool) -> None:
         owner = getattr(function, "__self__", None)
         if owner is not None and not isinstance(owner, types.ModuleType) and not getattr(function, "__module__", None):
-            self._names.add(function.__name__)
+            self.names.add(function.__name__)
             self._add(owner, name, is_own)
         elif hasattr(function, "__objclass__"):
-            self._names.add(function.__name__)
+            self.names.add(function.__name__)
         elif not _is_pure(_name_of(function)):
             self.foreign.append(name)
 
     def _visit_class(self, kind: type, name: str, is_own: bool) -> None:
         is_layer = issubclass(kind, (nn.Module, torch.optim.Optimizer))
-        if not is_layer and not all(self._is_trusted(_name_of(one), is_own) for one in kind.__mro__ if is_library(one)):
+        if not is_layer and not all(self._is_trusted(_name_of(one), is_own) for one in _libraries_of(kind)):
             self.foreign.append(name)
-        self._add_members(kind, is_own)
+        self._add_members(kind)
         for base in () if is_library(kind) else kind.__mro__:
-            self._add(tuple(vars(base)[key] for key in _OF_STATE if key in vars(base) and not is_library(base)), name)
+            self._add(
+                tuple(vars(base)[key] for key in _CONSTRUCTORS if key in vars(base) and not is_library(base)), name
+            )
 
-    def _add_members(self, kind: type, is_own: bool) -> None:
+    def _add_members(self, kind: type) -> None:
         """Adds the methods and class attributes that Python, a library or consim may use, and defers the others."""
         if id(kind) in self._seen or is_library(kind):
             return
         self._seen[id(kind)] = kind
-        called = {name for base in kind.__mro__ if is_library(base) for name in vars(base)} | _HOOKS
+        called = {name for base in _libraries_of(kind) for name in vars(base)} | _HOOKS
         for base in (one for one in kind.__mro__ if not is_library(one)):
             self._seen[id(base)] = base
             for key, value in vars(base).items():
-                entry, is_special = _Entry(value, f"{base.__name__}.{key}"), key.startswith(("__", "_abc_"))
-                is_field = (
-                    inspect.isdatadescriptor(value) and not isinstance(value, property) and is_library(type(value))
-                )
-                if is_field or (is_special and (key in _OF_STATE | _UNCALLED or not inspect.isfunction(value))):
-                    continue
-                self._pending.append(entry) if is_special or key in called else self._members.append((key, entry))
+                entry = _Entry(value, f"{base.__name__}.{key}")
+                if key.startswith("__") and key.endswith("__"):
+                    self._pending.extend([entry] if inspect.isfunction(value) and key not in _NOT_IN_STEPS else [])
+                elif key != "_abc_impl" and not isinstance(value, _FIELDS):
+                    self._class_fields.append((base, key))
+                    self._pending.append(entry) if key in called else self._members.append((key, entry))
 
     def _visit_function(self, function: types.FunctionType, name: str, is_own: bool) -> None:
         self._seen[id(function)] = function
@@ -203,6 +223,7 @@ class Footprint:
             self._add((function.__defaults__, function.__kwdefaults__), f"a default argument of {function.__name__}")
             self._read_code(function.__code__, function, cells)
             return
+        self.names.add(function.__name__)
         module = function.__globals__.get("__name__", "")
         if not self._is_trusted(f"{module}.{function.__name__}", is_own):
             self.foreign.append(name)
@@ -214,7 +235,7 @@ class Footprint:
     def _read_code(self, code: types.CodeType, function: types.FunctionType, cells: Mapping[str, Any]) -> None:
         program = [one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG"]
         constants = [part for one in code.co_consts for part in (one if type(one) is tuple else [one])]
-        self._names.update(code.co_names, (one for one in constants if type(one) is str and one.isidentifier()))
+        self.names.update(code.co_names, (one for one in constants if type(one) is str and one.isidentifier()))
         for output in sorted(_OUTPUT.intersection(code.co_names))[:1]:
             self.foreign.append(f"{output}() in {function.__name__}")
             self.has_output = True
@@ -223,7 +244,7 @@ class Footprint:
             self.updates_in_place |= action == "INPLACE" or (one.opname == "BINARY_OP" and one.argrepr.endswith("="))
             if one.opname in _ITEM_STORES:
                 self._stores.add(one.opname)
-            elif one.opname in _ATTRIBUTE_STORES and code.co_name not in _OF_STATE:
+            elif one.opname in _ATTRIBUTE_STORES and code.co_name not in _CONSTRUCTORS:
                 self._stores.add(one.argval)
             elif one.opname == "IMPORT_NAME" and not _is_pure(one.argval):
                 self.foreign.append(f"the module {one.argval}")
@@ -260,12 +281,10 @@ class Footprint:
         self._add(value, name)
 
     def _is_trusted(self, name: str, is_own: bool) -> bool:
-        return _is_pure(name) or (is_own and name.partition(".")[0] in self._trusted - {"builtins", "torch"})
+        return _is_pure(name) or (is_own and name.partition(".")[0] in self._trusted)
 
 
-_HOOKS = {round_hooks.START, round_hooks.END, "reset", "update", "compute"}  # of models and metric objects
-
-
+@functools.cache
 def _is_pure(name: str) -> bool:
     parts = name.lstrip("_").split(".") if not name.startswith("__") else name.split(".")  # as for `_operator`
     prefixes = {".".join(parts[:end]) for end in range(1, len(parts) + 1)}
@@ -276,9 +295,9 @@ def _name_of(code: Any) -> str:
     return f"{getattr(code, '__module__', None) or 'builtins'}.{code.__name__}"
 
 
-def _bases(value: Any) -> list[type]:
-    """Returns the classes of an object that libraries define."""
-    return [kind for kind in type(value).__mro__ if is_library(kind)]
+def _libraries_of(kind: type) -> list[type]:
+    """Returns the class and its bases, as far as libraries define them."""
+    return [base for base in kind.__mro__ if is_library(base)]
 
 
 def _is_constant(value: Any) -> bool:
@@ -312,9 +331,10 @@ def _wrapped_by(value: Any) -> tuple[Any, ...]:
 
 
 def _items_of(container: Any) -> Iterable[Any]:
-    """Returns the values of a container. A large one holds data, and is represented by one value of each type."""
     items = list(container.values() if isinstance(container, Mapping) else container)
-    return items if len(items) <= reach.MAX_ITEMS else dict(zip(map(type, items), items)).values()
+    kinds = dict(zip(map(type, items), items))
+    is_data = all(issubclass(kind, (tuple, list, dict, Tensor, numpy.ndarray, *reach.PLAIN)) for kind in kinds)
+    return kinds.values() if len(items) > (_MANY if is_data else reach.MAX_ITEMS) else items
 
 
 def _attribute(owner: Any, name: str) -> Any:

@@ -28,10 +28,12 @@ from consim._loss.objectives import Objective
 from consim._state import reach, skeleton
 from consim._state.replica import Replica, Rows
 from consim._state.snapshot import Containers
-from consim._torch import compat
+from consim._torch import compat, heap
 from consim._torch.nested import as_containers, tensors_in
 
 Started = TypeVar("Started")
+
+_ACTIVATION_BYTES = 1 << 18  # malloc would keep the freed activations of a computed forward pass without reusing them
 
 
 def start(runner: Any, settings: Settings, start_training: Callable[[Settings], Started]) -> Started:
@@ -87,7 +89,8 @@ class DryWorker(Worker):
 
     def _counted_step(self, replica: Replica, batch: Batch) -> Counter:
         outside = self.replicas.outside
-        with _without_leaks(outside), self._skipped.step(one for _, one in outside.tensors):
+        shared = [one for _, one in outside.tensors]
+        with heap.keeping_less_than(_ACTIVATION_BYTES), _without_leaks(outside), self._skipped.step(shared):
             counter = super()._counted_step(replica, batch)
         for slot, tensor in reach.inside(replica.model, replica.loss).tensors if self._sends_state else ():
             if lacks_values(tensor) and not (slot.name in replica.trained or replica.state.holds(slot.name)):

@@ -10,7 +10,6 @@ objects, and lacks the threads behind writers and pools. So unless the user choo
 
 from __future__ import annotations
 
-import concurrent.futures
 import dataclasses
 import time
 from collections.abc import Mapping
@@ -61,14 +60,15 @@ def limits_of(task: Task, training: Setup, companions: Mapping[str, Any]) -> Lim
         data = {name: Footprint({name: one.contents}, {}, code) for name, one in task.data.sets.items()}
         others = Footprint(companions, {}, code)
     changed = [*sum(guards.shared_changes(), []), *(one.name for one in guards.of_optimizer.changes())]
-    certain = [f"a step changes {name}" for name in changed] + [f"a step may change {name}" for name in code.changes()]
-    effects = certain + [f"a step uses {name}" for name in code.foreign]
+    effects = [f"a step changes {name}" for name in changed] + [f"a step uses {name}" for name in code.foreign]
+    effects += [f"a step may change {name}" for name in code.changes()]
     interference = [name for reader in (code, *data.values()) for name in others.changes(reader)]
     reading, read_by_caller, allows_forks = [], {}, True
     for name, found in data.items():
         samples = task.data.sets[name]
         effects += [f"reading {name} may change {one}" for one in found.changes(code)]
         reasons = [f"{name} uses {one}" for one in found.foreign] + [f"{one} may change" for one in found.changes()]
+        reasons += [f"{name} depends on its process"] * ("getpid" in found.names)
         if isinstance(samples, UserSamples) and (reasons or found.updates_in_place):
             effect, can_send = _try_reading(samples, training)
             effects += [f"{name} {one}" for one in (effect, found.has_output and "may write to a file") if one]
@@ -77,7 +77,7 @@ def limits_of(task: Task, training: Setup, companions: Mapping[str, Any]) -> Lim
             allows_forks &= can_send or not reasons
     return Limits(
         next(iter(effects), ""),
-        bool(certain or code.has_handles),
+        bool(changed or code.changes()),
         next((f"a callback or the rule may change {name}" for name in interference), ""),
         next(iter(reading), ""),
         {name: one for name, one in task.data.sets.items() if any(one is other for other in read_by_caller.values())},
@@ -96,9 +96,9 @@ def _try_reading(samples: UserSamples, training: Setup) -> tuple[str, bool]:
         return [bytes(bytes_of(one)) for one in tensors_in(as_containers(batch))]
 
     try:
-        with samples.unopened(), concurrent.futures.ThreadPoolExecutor(1) as thread:
+        with samples.unopened():
             first, before = contents(read()), Containers(samples.reach.containers)  # a cache is now filled
-            second = thread.submit(read).result()
+            second = training.watchdog.delegate().call(read)
             changed = [one.name for one in before.changes()]
     except Exception as error:  # the run reports it if the calling thread gets it too
         return f"raises {type(error).__name__} in another thread", False
@@ -138,7 +138,7 @@ def note_on_speed(limits: Limits, replicas: Replicas, workers: int, steps: float
     is_serial = bool(limits.one_worker) or (take_turns(replicas) and not limits.allows_forks)
     serial = step + read if is_serial else read * bool(limits.reading)
     gain = serial * workers / (step + read)
-    if gain < 1.5 or steps * serial < _SECONDS_PER_WORKER * workers:
+    if not (gain >= 1.5 and steps * serial * (1 - 1 / gain) >= _SECONDS_PER_WORKER):
         return ""
     cause = f"one worker computes all steps, since {limits.one_worker or limits.reading}"
     if not is_serial:

@@ -5,7 +5,7 @@ rejected with the cause. The parts that keep it:
 
     Task              the model with its loss and data (task.py)
     Runner, Training  the runs of one call, and one of them, which starts with trial steps (trial.py)
-    Timing            replaces Training in a timing-only run of a large model (timing.py)
+    Timing            replaces Training in a timing-only run of a large model (timing.py); else see dry_steps.py
     Replicas          makes copies of the model (_state/)
     Nodes             each node's own copy and optimizer (_gradients/nodes.py)
     Attributes        copies, averages and stores what they hold besides parameters and buffers (_state/attributes.py)
@@ -32,6 +32,7 @@ from torch.nn import functional as F
 from consim import _engine
 from consim._backend import Backend, choice
 from consim._backend.rows import Host
+from consim._cost.activations import SkippedActivations
 from consim._cost.operators import Call
 from consim._data.batches import Batches, Settings
 from consim._data.samples import UserSamples
@@ -46,9 +47,9 @@ from consim._state.findings import Findings, RepeatTrial
 from consim._state.frozen import size_of
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
-from consim._task import model_info, parallelism, timing, trial
+from consim._task import dry_steps, model_info, parallelism, timing, trial
 from consim._task.task import Options, Task
-from consim._torch import compat, heap, torch_state
+from consim._torch import compat, heap, out_of_memory, torch_state
 from consim._torch.precision import Precision
 from consim._updates.optimizers import Optimizer
 
@@ -76,6 +77,7 @@ class Runner:
     has_identity = False
     learning_rate, has_step_time = 0.0, False
     client_state = ClientState()
+    skipped: SkippedActivations | None = None  # in a timing-only run (dry_steps.py)
 
     def __init__(self, task: Task, options: Options) -> None:
         self.task, self.options = task, options
@@ -89,11 +91,14 @@ class Runner:
         self._cleanup = contextlib.ExitStack()
 
     def start(self, **settings: Any) -> Training | timing.Timing:
-        if timed := timing.timing_of(self.task, Settings(**settings), self.findings, self):
-            return timed
+        given = Settings(**settings)
+        with out_of_memory.explained(given.batch_size):
+            return timing.timing_of(self.task, given, self.findings, self) or dry_steps.start(self, given, self._start)
+
+    def _start(self, settings: Settings) -> Training:
         while True:
             try:
-                return Training(self, Settings(**settings))
+                return Training(self, settings)
             except RepeatTrial:
                 pass
             except RuntimeError as error:
@@ -354,19 +359,31 @@ class Training:
     def count_work(self, samples: list[int]) -> list[Call]:
         """Lists the operators of one training step on these samples."""
         with self._runner.task.train.unopened(), heap.without_holes(self._largest_parameter):
-            counter = Worker(self).count_work(self.replicas.initial_rows(), numpy.asarray(samples))
+            with out_of_memory.explained(len(samples)):
+                worker = self._dry_worker() or Worker(self)
+                counter = worker.count_work(self.replicas.initial_rows(), numpy.asarray(samples))
         for note in [] if self._runner.has_step_time else counter.notes:
             self._runner.findings.note(note)
         return [call for call in counter.calls if call.name not in self._runner.uncounted]
 
+    def _dry_worker(self) -> dry_steps.DryWorker | None:
+        runner = self._runner
+        sends_state = runner.client_state.averages_buffers
+        return dry_steps.DryWorker(self, runner.skipped, sends_state) if runner.skipped else None
+
     def _choose_plan(self, settings: Settings) -> Plan:
         runner, options = self._runner, self._runner.options
+        self.uses_kernels = False
+        if dry := self._dry_worker():
+            batch = dry.read_batch(2 if runner.is_built_in else settings.batch_size)
+            trial.train_node(self, dry, self.optimizer, batch, self._holds_rows, runner.client_state)
+            return Plan(False, None, False)
         if runner.plan and not self.optimizer:
             return runner.plan
         self.uses_kernels = options.allows_kernels and self._suits_kernels()
         size = 2 if runner.is_built_in else settings.batch_size  # enough for batch norm
         batch = trial.read_batch(self, min(size, len(self.batches.train)))
-        gradient = trial.train_node(self, self.optimizer, batch, self._holds_rows, runner.client_state)
+        gradient = trial.train_node(self, Worker(self), self.optimizer, batch, self._holds_rows, runner.client_state)
         if runner.plan:
             return runner.plan
         self.uses_kernels = self.uses_kernels and self._suits_kernels()

@@ -46,13 +46,13 @@ def read_batch(training: Setup, size: int) -> Batch:
 
 
 def train_node(
-    training: Setup, optimizer: Optimizer | None, batch: Batch, holds_rows: bool, owners: ClientState
+    training: Setup, worker: Worker, optimizer: Optimizer | None, batch: Batch, holds_rows: bool, owners: ClientState
 ) -> numpy.ndarray | None:
     """Takes a round of two steps as a node would, and records what they change.
 
     Returns the gradient of the first step if `kernels_agree` can use it."""
     replicas, findings = training.replicas, training.replicas.findings
-    worker, rows = Worker(training), replicas.initial_rows()
+    rows = replicas.initial_rows()
     replicas.attributes.initial = b""
     node = replicas.copy(rows, starts_round=False)
     if optimizer:
@@ -97,7 +97,7 @@ def train_node(
     _note_views(node, replicas.views)
     del node
     replicas.write_initial(rows.parameters)
-    _check_repeatable(training, rows._replace(state=state), batch, outcomes[0].loss)
+    _check_repeatable(training, worker, rows._replace(state=state), batch, outcomes[0].loss)
     return gradient
 
 
@@ -127,10 +127,9 @@ def _extend_row(node: Replica, forms: dict[str, Form | None]) -> None:
         raise RepeatTrial
 
 
-def _check_repeatable(training: Setup, rows: Rows, batch: Batch, first_loss: float) -> None:
+def _check_repeatable(training: Setup, worker: Worker, rows: Rows, batch: Batch, first_loss: float) -> None:
     """Repeats the first step on a copy."""
     replicas, findings = training.replicas, training.replicas.findings
-    worker = Worker(training)
 
     def is_same(seed: int) -> bool:
         loss = worker.trial_step(rows, seed, batch)[0].loss
