@@ -21,7 +21,7 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine
-from consim._torch import devices
+from consim._torch import devices, loading
 from consim._torch.loading import import_torch
 
 if TYPE_CHECKING:
@@ -40,6 +40,7 @@ def main() -> int:
     for number in (signal.SIGINT, signal.SIGPIPE):  # replace Python's handlers by the defaults
         if number == signal.SIGPIPE or signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, signal.SIG_DFL)
+    loading.owns_process = True
     with _until_exit:
         return _engine.main([b"consim", *map(os.fsencode, sys.argv[1:])], [sys.executable, "-c", _START])
 

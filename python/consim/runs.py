@@ -7,6 +7,7 @@ import dataclasses
 import functools
 import operator
 import os
+import pathlib
 import shutil
 import sys
 import tempfile
@@ -181,6 +182,7 @@ def run(
         output = output or os.path.join(str(folder), "result.h5")
         try:
             what = {"scenario": given, "file": file, "set": settings(set, params), "output": os.fspath(output)}
+            what["directory"] = "" if os.path.isabs(output) else os.getcwd()  # the caller's code may change it
             work = work.for_scenario(what)
             with progress_bar.Bar(progress) as bar:
                 how: dict[str, Any] = {"resume": resume, "overwrite": overwrite, "progress": bar.show}
@@ -192,9 +194,9 @@ def run(
             elif isinstance(error, KeyboardInterrupt):
                 raise KeyboardInterrupt(f"to continue {output}, pass resume=True") from None
             raise
-        result = Result(output, summary=summary, folder=folder, model=work.model)
-        if isinstance(scenario, Result) and scenario.path == result.path:
-            result._origin = scenario
+        result = Result(output, summary=summary, folder=folder, model=work.model, directory=what["directory"])
+        if isinstance(scenario, Result) and scenario._file == result._file:
+            result._folder = scenario._folder
         if summary["is_script"] and summary["status"] == "failed":
             failure = LaunchError(summary["reason"])
             failure.result = result
@@ -359,7 +361,8 @@ def prepared(
 
     Args:
         work: The result of `Work.for_scenario`.
-        what: The "scenario" and its "file" from `read`, the overrides "set", and the "output".
+        what: The "scenario" and its "file" from `read`, the overrides "set", and the "output". A relative
+            output is in the "directory", by default the current one.
         is_temporary: Whether nobody will resume the output.
         marker: Given for a run that a sweep has planned: the file whose removal stops it, or an empty string.
         **how: The arguments of `_engine.RunOptions`.
@@ -368,7 +371,7 @@ def prepared(
         task_of(work)
     if work.threads and work.processes:
         _notes.warn("threads has no effect, since processes is given")
-    options = _engine.RunOptions(what["output"], **how)
+    options = _engine.RunOptions(pathlib.Path(what.get("directory", ""), what["output"]), **how)
     options.threads, options.device = work.workers, str(work.device)
     with contextlib.ExitStack() as kept:
         kept.enter_context(identity.as_stored(identity.continued_by(options)))
@@ -453,7 +456,10 @@ def execute(
     notes.add_all(_late_notes(call, summary))
     facts = {name: getattr(resolved, name) for name in _OF_SCENARIO}
     outcome = {name: getattr(summary, name) for name in _OF_SUMMARY}
-    return {**outcome, "output": str(summary.output), "notes": notes.reported, **facts}
+    output = summary.output
+    if (directory := what.get("directory")) and output.is_relative_to(directory):
+        output = output.relative_to(directory)
+    return {**outcome, "output": str(output), "notes": notes.reported, **facts}
 
 
 def _unused_arguments(work: Work, resolved: _engine.ResolvedRun) -> list[str]:
@@ -539,7 +545,7 @@ def read(scenario: Scenario | Result) -> tuple[Any, str]:
         return with_graphs(scenario), ""
     if not isinstance(scenario, (str, os.PathLike, Result)):
         raise TypeError(f"scenario: found {type(scenario).__name__}; expected a dict, a file, an example or a result")
-    return _engine.named_text(os.fspath(scenario.path if isinstance(scenario, Result) else scenario))
+    return _engine.named_text(os.fspath(scenario._file if isinstance(scenario, Result) else scenario))
 
 
 def settings(keys: Mapping[str, Any] | None, params: Mapping[str, Any] | None) -> dict[str, Any]:
