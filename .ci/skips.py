@@ -14,6 +14,7 @@ EXPECTED = [
     # Datasets aren't in the repository.
     ("models_real_cifar10", "$CONSIM_DATA has no *"),
     ("*study", "$CONSIM_DATA has no *"),
+    ("python_*", "$CONSIM_DATA has no data for the example *"),
     ("*data", "needs Multi30k in $CONSIM_DATA"),
     # These depend on the machine: its CPU, and what a container is allowed to do.
     ("*upgrade", "needs another processor that OpenBLAS knows"),

@@ -7,7 +7,7 @@ import sys
 import time
 
 RULES = ("words", "references", "sizes", "includes", "layers", "aggregates", "printing", "python", "format", "headers",
-         "tidy", "manual")
+         "tidy", "manual", "caller")
 
 
 def main(names):

@@ -17,6 +17,7 @@
 #include "python/engine/callback.h"
 #include "python/engine/counted_work.h"
 #include "python/engine/cpu_kernels.h"
+#include "python/engine/program.h"
 #include "python/engine/python_backend.h"
 #include "python/engine/python_models.h"
 #include "python/engine/values.h"
@@ -450,8 +451,12 @@ sim::StepWork PythonLearner::work() const {
   std::vector<std::int64_t> samples(static_cast<std::size_t>(batch_size()));
   this->samples().batch({0, 0}, samples);
   const nb::gil_scoped_acquire lock;
-  return {.operators = counted_work(training_.attr("count_work")(samples)),
-          .samples = batch_size()};
+  try {
+    return {.operators = counted_work(training_.attr("count_work")(samples)),
+            .samples = batch_size()};
+  } catch (const nb::python_error& error) {
+    rethrow_for_caller(error);
+  }
 }
 
 std::unique_ptr<sim::LearnerWorker> PythonLearner::make_worker() const {

@@ -14,6 +14,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(TOP / ".ci" / "checks"))
 
 import aggregates  # noqa: E402
+import caller  # noqa: E402
 import format as format_rule  # noqa: E402
 import headers  # noqa: E402
 import includes  # noqa: E402
@@ -103,6 +104,23 @@ class Printing(Checkout):
         self.write("apps/a.cpp", "print_line(name);\n")
         self.write("apps/terminal/print.cpp", "std::fwrite(text, 1, size, stdout);\n")
         self.assert_finds(printing)
+
+
+class Caller(Checkout):
+    def test_calls_that_follow_the_locale_are_found(self):
+        for text in ("std::stod(text);", 'sscanf(text, "%lf", &x);', "std::tolower(c);", "Json::parse(text);"):
+            with self.subTest(text):
+                self.write("run/a.cpp", f"// strtod(text)\n{text}\n")
+                self.assert_finds(caller, "run/a.cpp:2: ")
+        self.write("run/a.cpp", "std::tolower(c, std::locale::classic());\nbase::CLocale c;\nJson::parse(text);\n")
+        self.write("apps/a.cpp", "std::stod(text);\n")
+        self.assert_finds(caller)
+
+    def test_text_without_an_encoding_and_other_warnings_are_found(self):
+        for text in ("open(path)", "open(path, 'w')", "path.read_text()", "warnings.warn(text)"):
+            with self.subTest(text):
+                self.write("python/consim/a.py", f"open(path, 'rb'), open(path, encoding='utf-8')\n{text}\n")
+                self.assert_finds(caller, "python/consim/a.py:2: ")
 
 
 class Sizes(Checkout):

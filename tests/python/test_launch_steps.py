@@ -383,6 +383,19 @@ class Declared(unittest.TestCase):
         self.assertIn("train_loss", notes(inferred))
         self.assertEqual((list(declared.steps.train_loss), notes(declared)), ([1], ""))
 
+    def test_a_custom_function_may_have_the_name_of_a_built_in_node(self):
+        class Div(torch.autograd.Function):
+            forward = staticmethod(lambda _, x: x / 5)
+            backward = staticmethod(lambda _, gradient: gradient / 5)
+
+        def body(rank):
+            model = nn.Linear(8, 1, bias=False)
+            dist.all_reduce(torch.tensor(5.0))
+            Div.apply((model(torch.zeros(5, 8)) - 1).square().sum()).backward()
+            torch.optim.SGD(model.parameters(), 0.1).step()
+
+        self.assertEqual(list(launch(body, nodes=1).steps.train_loss), [1])
+
     def test_mistakes_are_named(self):
         def body(rank):
             found = []

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 import traceback
 from collections.abc import Callable
@@ -43,7 +44,7 @@ def scalar_divisors(node: Any) -> list[float]:
     """Returns the numbers by which a scalar was divided after its last reduction, given its `grad_fn`."""
     divisors = []
     while node is not None and not any(len(one.shape) for one in node._input_metadata):
-        if node.name().startswith("DivBackward"):
+        if re.fullmatch(r"DivBackward\d", node.name()):  # the node of a custom function named Div has no digit
             divisors.append(float(node._saved_other))
         node = node.next_functions[0][0] if node.next_functions else None
     return divisors
