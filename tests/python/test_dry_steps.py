@@ -80,6 +80,25 @@ def test_a_model_is_timed_without_a_real_step(idiom, keys, optimizer):
         assert passes.call_count > 0
 
 
+def test_a_built_in_model_is_timed_as_it_trains_with_or_without_its_weights():
+    workload = {"dataset": "synthetic_images", "batch_size": 4, "model": {"name": "resnet8", "width": 4}}
+    keys = {"workload": {**workload, "train_samples": 8, "test_samples": 2}, "algorithm.average_buffers": False}
+    real = cost({}, False, keys)
+    assert cost({}, True, keys) == real
+    with mock.patch("consim._state.skeleton.LARGE_MODEL", 0):
+        assert cost({}, True, keys) == real
+
+
+@current
+def test_the_device_of_a_timing_only_run_holds_no_activations():
+    import simulated_device
+
+    task = task_of(idioms.build("dropout"))
+    with real_backward_passes() as passes:
+        assert cost({**task, "device": simulated_device.NAME}, True) == cost(task, True)
+    assert passes.call_count == 0
+
+
 def test_every_idiom_is_timed_as_it_trains():
     for name in idioms.IDIOMS:
         assert cost(task_of(idioms.build(name)), True) == cost(task_of(idioms.build(name)), False), name
