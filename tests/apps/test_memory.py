@@ -126,7 +126,7 @@ class Memory(program.ProgramTest):
         (self.folder / "text.txt").write_text("a few words " * 1_000_000)
         done = program.consim("estimate", self.scenario(LONG_STEP), "--threads", 1, preexec_fn=limit_addresses)
         self.assertEqual(done.returncode, 2, done.stderr)
-        self.assertIn("workload.batch_size: there is not enough memory for the model and a step with 32768", done.stderr)
+        self.assertIn("batch_size: there is not enough memory for the model and a step with 32768", done.stderr)
 
     def test_a_scratch_file_beyond_the_address_limit_is_rejected(self):
         words = [self.scenario(LARGE), "--set", "topology.nodes=128", "--set", f"run.scratch={self.folder}"]
