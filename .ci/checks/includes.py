@@ -45,7 +45,7 @@ TABLE = {
     "mpi": Row(set(), set(), {"MPI"}),
 }
 TABLE["apps"] = Row(set(TABLE), {"fmt"}, {"CLI11", "JSON"})
-TABLE["python"] = Row(set(TABLE) - {"models_torch", "torch_learner", "mpi"}, {"fmt", "nanobind"})
+TABLE["python"] = Row(set(TABLE) - {"models_torch", "torch_learner"}, {"fmt", "nanobind"})  # it stands in for the plugins
 FREE = ("tests/", "bench/", "fuzz/", "cmake/former/")
 
 PACKAGES = [
