@@ -29,7 +29,7 @@ from typing import Any
 import skips
 
 TOP = pathlib.Path(__file__).resolve().parents[1]
-PART = 60  # number of units that a commit draws
+PART = 100  # number of units that a commit draws; they average about five CPU seconds
 
 # Only `./dev test-all` installs Slurm, and the libraries for Debian's PyTorch.
 LEFT_OUT = ["*slurm", "python_debian_other_tools"]
