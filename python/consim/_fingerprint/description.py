@@ -2,7 +2,7 @@
 
 Left out are attributes that no code reads, such as `args.resume`, and what the code itself writes: caches, counters
 and lazily opened files. Libraries count by their names and public attributes. Paths, the unread fields of
-configurations and the libraries are reported separately."""
+configurations and the libraries are reported separately, and hidden.py covers the objects that are `Walk.skipped`."""
 
 from __future__ import annotations
 
@@ -33,9 +33,8 @@ from consim._fingerprint.evidence import Signal, Sketch
 from consim._fingerprint.source import short_hash
 
 TOLERANCE = 1e-5  # about 100 units in the last place of a float32
+MAX_DEPTH = 60
 
-_MAX_ITEMS = 100_000  # longer lists of objects are subsampled evenly
-_MAX_DEPTH = 60
 _MAX_FIELDS = 500  # larger containers hold data, such as a vocabulary
 _CONSTRUCTORS = ("__init__", "__new__", "__post_init__", "__setstate__", "__getstate__", "__del__")
 _GENERATED = [f"__{one}__" for one in "init repr eq hash lt le gt ge setattr delattr".split()]
@@ -44,6 +43,8 @@ _PLAIN_BASES = ("object", "Generic", "ABC", "Dataset", "SimpleNamespace", "Names
 _OPAQUE = ("logging", "threading", "_thread", "queue", "multiprocessing", "random", "numpy.random", "torch._dynamo")
 _HOOKS = ("_forward_pre_hooks", "_forward_hooks", "_backward_pre_hooks", "_backward_hooks")
 _CONTAINERS = (list, dict, set, collections.deque)
+# The private attributes of these libraries' modules follow from the public ones.
+_PUBLIC_MODULES = re.compile(r"(builtins|abc|typing|consim|torch\.(nn|ao|jit|fx))(\.|$)")
 _DEVICE = re.compile(r"(cpu|cuda|mps|xpu)(:\d+)?")
 
 
@@ -56,9 +57,11 @@ class Description(NamedTuple):
     unread: list[tuple[str, Any]]  # the other simple fields of its dicts and plain objects, with their values
     libraries: set[str]  # the names of the library modules whose code it can run
     has_registries: bool  # whether constructors write variables that no other code names, such as a counter
+    walk: Walk  # it keeps the described objects alive
+    is_data: bool = False  # whether the value is a dataset, whose files count by the samples that they give
 
 
-class _Place(NamedTuple):
+class Place(NamedTuple):
     """The way in which the traversal reached a value."""
 
     name: str = ""  # name of the variable or attribute
@@ -67,19 +70,21 @@ class _Place(NamedTuple):
     library_depth: int = 0
     depth: int = 0
     is_read_whole: bool = False  # within a dict that code passes on
+    owner: tuple[str, str] = ("", "")  # the name and the class of the outermost library object that it is part of
 
 
 def describe(value: Any, known: Mapping[int, str] | None = None, with_registries: bool = True) -> Description:
     """Describes a value. `known` maps the `id` of objects that are described elsewhere to their text."""
-    walk = _Walk(known or {}, with_registries)
+    walk = Walk(known or {}, with_registries)
     values = walk.values_of(value)
     if walk.has_hooked_step:  # earlier releases hashed the wrapper too
-        former = _Walk(known or {}, with_registries, keeps_hooks=True).values_of(value)
+        former = Walk(known or {}, with_registries, keeps_hooks=True).values_of(value)
         values = dataclasses.replace(values, former=former)
     # Another version of Python has other bytecode, and an executor's worker may lack the source.
     code = Signal("/".join(short_hash(map(one, walk.functions)) for one in (source.digest_of, source.compiled_digest)))
     paths, environment = Signal(short_hash(walk.paths)), _environment(walk.functions)
-    return Description(code, values, paths, environment, walk.names, walk.unread, walk.libraries, walk.has_registries)
+    found = walk.names, walk.unread, walk.libraries, walk.has_registries
+    return Description(code, values, paths, environment, *found, walk)
 
 
 def _environment(functions: Iterable[types.CodeType]) -> dict[str, str]:
@@ -87,14 +92,18 @@ def _environment(functions: Iterable[types.CodeType]) -> dict[str, str]:
     return {name: os.environ[name] for one in readers for name in one.names if name in os.environ}
 
 
-class _Walk:
+class Walk:
+    """Traverses a value, and turns each object into a text."""
+
+    max_items = 100_000  # longer lists of objects are subsampled evenly
+
     def __init__(self, known: Mapping[int, str], with_registries: bool, keeps_hooks: bool = False) -> None:
         self._keeps_hooks, self.has_hooked_step = keeps_hooks, False
         self._known, self._with_registries, self.has_registries = known, with_registries, False
         self._registries: set[source.Target] = set()
         self._used_later: set[str] = set()  # the names in code other than constructors
         self.names: set[str] = set()
-        self._live: set[types.CodeType] = set()  # functions that can run during training
+        self.live: set[types.CodeType] = set()  # functions that can run during training
         self._passed_on: set[str] = set()  # a dict of such a name may be read by computed keys
         self._assigned: set[source.Target] = set()
         self._mutated: set[source.Target] = set()
@@ -116,13 +125,25 @@ class _Walk:
         self.paths: list[str] = []
         self.unread: list[tuple[str, Any]] = []
         self.libraries: set[str] = set()
+        self.named_modules: set[str] = set()  # the libraries whose variables the code can read
+        self.strings: set[str] = set()
+        self.skipped: list[tuple[str, str, Any]] = []  # values that the texts don't show in full, with name and kind
         self._texts: dict[int, tuple[Any, str]] = {key: (None, text) for key, text in self._known.items()}
         self._entries: set[types.CodeType] = set()
-        return self._of(value, _Place(is_restored=_is_module(value.__self__ if inspect.ismethod(value) else value)))
+        return self._of(value, Place(is_restored=is_module(value.__self__ if inspect.ismethod(value) else value)))
+
+    def described(self) -> dict[int, str]:
+        """Returns the texts of the objects that aren't skipped, by `id`."""
+        skipped = {id(value) for _, _, value in self.skipped}
+        return {key: text for key, (_, text) in self._texts.items() if key not in skipped}
+
+    def _skip(self, value: Any, place: Place) -> None:
+        name, kind = _owned(place, type(value)).owner
+        self.skipped.append((name, kind, value))
 
     def learn(self) -> bool:
         """Collects what the code that was found reads and writes. Returns whether any of that is new."""
-        before = len(self.names), len(self._live), len(self._used_later)
+        before = len(self.names), len(self.live), len(self._used_later)
         for code in self.functions:
             own = source.uses_of(code)
             self.names |= own.names | (own.globals & _REFLECTION)
@@ -132,17 +153,17 @@ class _Walk:
                 self._used_later.update(own.names, own.globals, code.co_freevars)
         live = set(self._entries)
         while live:
-            self._live |= live
+            self.live |= live
             uses = [source.uses_of(one) for one in live]
             self._passed_on.update(*(one.passed_on for one in uses))
             self._assigned.update(*(one.assigned for one in uses))
             self._mutated.update(*(one.mutated for one in uses))
-            called = set().union(*(one.names | one.globals for one in map(source.uses_of, self._live)))
+            called = set().union(*(one.names | one.globals for one in map(source.uses_of, self.live)))
             live = {one for one in self.functions if one.co_name in called and one.co_name not in _CONSTRUCTORS}
-            live -= self._live
-        return before != (len(self.names), len(self._live), len(self._used_later))
+            live -= self.live
+        return before != (len(self.names), len(self.live), len(self._used_later))
 
-    def _of(self, value: Any, place: _Place) -> str:
+    def _of(self, value: Any, place: Place) -> str:
         if value is None or isinstance(value, (bool, int, bytes, enum.Enum, range)):
             return repr(value)
         if isinstance(value, (str, os.PathLike)):
@@ -152,28 +173,33 @@ class _Walk:
                 return repr(float(value))
             self.arrays.append(numpy.array(float(value)))
             return "float"
-        if id(value) not in self._texts and place.depth < _MAX_DEPTH:
+        if id(value) not in self._texts and place.depth >= MAX_DEPTH:
+            self._skip(value, place)
+        elif id(value) not in self._texts:
             self._texts[id(value)] = value, type(value).__name__  # for cycles, and for proxies that can't be inspected
-            with contextlib.suppress(Exception):
+            try:
                 self._texts[id(value)] = value, short_hash([self._object(value, place._replace(depth=place.depth + 1))])
+            except Exception:
+                self._skip(value, place)
         return self._texts.get(id(value), (None, "deep"))[1]
 
     def _text(self, value: Any) -> str:
+        self.strings.add(str(value))
         if _is_path(value):
             self.paths.append(str(value))
             return "path"
         return "device" if _DEVICE.fullmatch(value) else repr(value)
 
-    def _all(self, values: Iterable[Any], place: _Place) -> str:
+    def _all(self, values: Iterable[Any], place: Place) -> str:
         return ",".join([self._of(one, place) for one in values])
 
-    def _items(self, items: Iterable[tuple[Any, Any]], place: _Place) -> str:
+    def _items(self, items: Iterable[tuple[Any, Any]], place: Place) -> str:
         return ",".join([f"{self._of(key, place)}={self._of(one, place._replace(name=key))}" for key, one in items])
 
-    def _object(self, value: Any, place: _Place) -> str:
+    def _object(self, value: Any, place: Place) -> str:
         kind = type(value)
         if isinstance(value, types.FunctionType):
-            return self._function(value, place._replace(is_restored=False, library_depth=0, is_read_whole=False))
+            return self._function(value, Place(place.name, is_called=place.is_called, depth=place.depth))
         if isinstance(value, type):
             return self._class(value, place._replace(is_restored=False, library_depth=0))
         if isinstance(value, types.ModuleType):
@@ -181,17 +207,22 @@ class _Walk:
         if parts := _wrapped(value):
             return self._all(parts, place)
         if inspect.isroutine(value):
-            return str(getattr(value, "__name__", kind.__name__))
-        if hasattr(kind, "__array__") and hasattr(kind, "shape"):
+            name, owner = str(getattr(value, "__name__", kind.__name__)), getattr(value, "__self__", None)
+            if not isinstance(owner, (types.ModuleType, type, type(None))) and name not in source.MUTATORS:
+                self._skip(owner, place)  # as for `pattern.match` or `table.get`
+            return name
+        if is_array(value):
             return self._array(value, place)
         if isinstance(value, (dict, list, tuple, set, frozenset, collections.deque, types.MappingProxyType)):
+            if source.is_library(kind) and _private(value):
+                self._skip(_private(value), _owned(place, kind))
             return self._container(value, place) + ("" if source.is_library(kind) else self._instance(value, place))
         if kind.__module__.startswith("omegaconf.") and isinstance(value, (Mapping, Sequence)):  # Hydra's configs
             return self._container(_resolved(value), place)
         place = place._replace(is_read_whole=False)
-        if _is_module(value):
+        if is_module(value):
             return self._torch_module(value, place)
-        if not source.is_library(kind) or _has_plain_bases(kind):
+        if not source.is_library(kind) or has_plain_bases(kind):
             return self._instance(value, place)
         return self._library_object(value, place)
 
@@ -202,10 +233,10 @@ class _Walk:
                 return True
         return target in self._assigned or (target in self._mutated and isinstance(value, _CONTAINERS))
 
-    def _unwritten(self, items: Iterable[tuple[Any, Any]], place: _Place) -> list[tuple[Any, Any]]:
+    def _unwritten(self, items: Iterable[tuple[Any, Any]], place: Place) -> list[tuple[Any, Any]]:
         return [(key, one) for key, one in items if place.is_restored or not self._is_written((place.name, key), one)]
 
-    def _named(self, items: list[tuple[Any, Any]], place: _Place) -> list[tuple[Any, Any]]:
+    def _named(self, items: list[tuple[Any, Any]], place: Place) -> list[tuple[Any, Any]]:
         """The items that code reads by name; all if it may read them in another way."""
         named = [(key, one) for key, one in items if key in self.names]
         if not named or self.names & _REFLECTION:
@@ -218,7 +249,7 @@ class _Walk:
         with contextlib.suppress(Exception):  # an unread proxy mustn't change the fingerprint of its owner
             self.unread += itertools.islice(_simple_fields(owner, items), _MAX_FIELDS)
 
-    def _function(self, function: types.FunctionType, place: _Place) -> str:
+    def _function(self, function: types.FunctionType, place: Place) -> str:
         code, variables = function.__code__, {}
         for name, cell in zip(code.co_freevars, function.__closure__ or ()):
             with contextlib.suppress(ValueError):  # an empty cell
@@ -234,11 +265,12 @@ class _Walk:
         uses = source.uses_of(code)
         variables.update({name: function.__globals__[name] for name in uses.globals & function.__globals__.keys()})
         read = self._unwritten(sorted(variables.items()), place._replace(name=""))
-        imported = [_users_module(name, level, function) for name, level in sorted(uses.imports)]
+        imported = [users_module(name, level, function) for name, level in sorted(uses.imports)]
+        self.named_modules.update(name for name, level in uses.imports if not level)
         rest = [function.__defaults__, function.__kwdefaults__, *imported]
         return self._items([one for one in read if not one[0].startswith("__")], place) + self._all(rest, place)
 
-    def _class(self, kind: type, place: _Place) -> str:
+    def _class(self, kind: type, place: Place) -> str:
         if source.is_library(kind):
             self.libraries.update(base.__module__ for base in kind.__mro__)
             return kind.__name__
@@ -264,27 +296,34 @@ class _Walk:
                 self._add_unread(kind.__name__, [(key, value)])
         return ",".join(texts)
 
-    def _python_module(self, module: types.ModuleType, place: _Place) -> str:
+    def _python_module(self, module: types.ModuleType, place: Place) -> str:
         if source.is_library_module(module):
             self.libraries.add(module.__name__)
+            self.named_modules.add(module.__name__)
             return module.__name__
         items = [(key, one) for key, one in vars(module).items() if key in self.names and not key.startswith("__")]
         return self._items(self._unwritten(sorted(items), place._replace(is_restored=False)), place)
 
-    def _array(self, value: Any, place: _Place) -> str:
+    def _array(self, value: Any, place: Place) -> str:
         if hasattr(type(value), "to_numpy"):  # pandas
             columns = list(value.items()) if value.ndim == 2 else [("", value)]
+            if type(getattr(value, "index", range(0))).__name__ not in ("RangeIndex", "range"):
+                self._skip(value.index, _owned(place, type(value)))
             return self._items([(key, numpy.asarray(one)) for key, one in columns], place)
         if isinstance(value, numpy.ndarray) and value.dtype.hasobject:
             return self._container(value.ravel().tolist(), place)
         if getattr(value, "grad_fn", None) is not None:
+            if not place.is_restored:  # a model's own are left from its last forward pass
+                self._skip(value, place)
             return "computed"
         with contextlib.suppress(Exception):  # a closed file has no shape
             if value.dtype is not None and None not in tuple(value.shape):
                 self.arrays.append(value)
+                return "array"
+        self._skip(value, place)
         return "array"
 
-    def _container(self, value: Any, place: _Place) -> str:
+    def _container(self, value: Any, place: Place) -> str:
         if isinstance(value, Mapping):
             entries = source.former_settings(list(value.items()))
             place = place._replace(is_read_whole=place.is_read_whole or place.name in self._passed_on)
@@ -298,30 +337,32 @@ class _Walk:
                 self.paths.append(text)
                 return str(len(items))
             return text
-        return f"{len(items)}:" + self._all(items[:: 1 + len(items) // _MAX_ITEMS], place)
+        if len(items) >= self.max_items:
+            self._skip(items, place)
+        return f"{len(items)}:" + self._all(items[:: 1 + len(items) // self.max_items], place)
 
     def _is_state(self, kind: type, key: str, value: Any) -> bool:
         """Whether an object's own methods write the attribute during training."""
         members = [one for base in kind.__mro__ if not source.is_library(base) for one in vars(base).values()]
         codes = {getattr(part, "__code__", None) for one in members for part in _wrapped(one) or [one]}
-        uses = [source.uses_of(code) for code in self._live & codes]
+        uses = [source.uses_of(code) for code in self.live & codes]
         return isinstance(inspect.getattr_static(kind, key, None), functools.cached_property) or any(
             ("self", key) in one.assigned or (("self", key) in one.mutated and isinstance(value, _CONTAINERS))
             for one in uses
         )
 
-    def _instance(self, value: Any, place: _Place) -> str:
+    def _instance(self, value: Any, place: Place) -> str:
         kind = type(value)
         text = self._of(kind, place)
-        items = sorted(_attributes(value).items())
-        if _has_plain_bases(kind):
+        items = sorted(attributes_of(value).items())
+        if has_plain_bases(kind):
             items = self._named(items, place)
         if not place.is_restored:
-            items = [(key, one) for key, one in self._unwritten(items, place) if not _is_cache(key, one)]
+            items = [(key, one) for key, one in self._unwritten(items, place) if not is_cache(key, one)]
             items = [(key, one) for key, one in items if not self._is_state(kind, key, one)]
         return text + self._items(items, place._replace(library_depth=0))
 
-    def _torch_module(self, module: Any, place: _Place) -> str:
+    def _torch_module(self, module: Any, place: Place) -> str:
         kind, attributes = type(module), vars(module)
         if kind.__module__.startswith("torch._dynamo") and hasattr(module, "_orig_mod"):
             return self._of(module._orig_mod, place)
@@ -338,6 +379,11 @@ class _Walk:
         if place.is_restored and not source.is_library(kind):
             private = [(key, one) for key, one in attributes.items() if key[0] == "_" and key not in self.names]
             self.unread += [(key, one) for key, one in private if type(one) in (bool, int, float, str)]
+        if any(source.is_library(one) and not _PUBLIC_MODULES.match(one.__module__) for one in kind.__mro__):
+            place = _owned(place, kind)
+            usual = {*dict(settings), *vars(sys.modules["torch"].nn.Module())}
+            if others := {key: one for key, one in _private(module).items() if key not in usual}:
+                self._skip(others, place)
         if not place.is_restored:
             settings = [(key, one) for key, one in settings if not self._is_state(kind, key, one)]
             settings.append(("training", module.training))
@@ -350,23 +396,54 @@ class _Walk:
         script = getattr(module, "code", "") if kind.__module__.startswith("torch.jit") else ""
         return self._of(kind, place) + self._items([*settings, *parts], place) + self._all(hooks, place) + script
 
-    def _library_object(self, value: Any, place: _Place) -> str:
+    def _library_object(self, value: Any, place: Place) -> str:
         kind = type(value)
         is_stream = hasattr(kind, "close") or hasattr(kind, "__next__")
         if is_stream or kind.__module__.startswith(_OPAQUE) or place.library_depth > 2:
+            self._skip(value, place)
             return kind.__name__
         self.libraries.update(base.__module__ for base in kind.__mro__)
         if kind.__module__ == "torch" and kind.__name__ == "device":
             return "device"
         if kind.__module__ == "datasets.arrow_dataset":  # Hugging Face hashes the rows and each later transform
             return f"{kind.__name__}{getattr(value, '_fingerprint', '')}"
+        if not hasattr(value, "__dict__") or has_native_state(kind) or _private(value):
+            self._skip(value, place)
         if not hasattr(value, "__dict__"):
             text = repr(value)
             return kind.__name__ if " at 0x" in text else text
         is_wrapper = kind.__module__.startswith(("torch.utils.data", "torchvision"))
         items = [(key, one) for key, one in sorted(vars(value).items()) if is_setting(kind, key, one)]
-        inner = place._replace(library_depth=place.library_depth + (not is_wrapper))
+        inner = place if is_wrapper else _owned(place, kind)._replace(library_depth=place.library_depth + 1)
         return kind.__name__ + self._items(self._unwritten(items, place), inner)
+
+
+def _owned(place: Place, kind: type) -> Place:
+    """Returns the place within an object of this class. A warning on its contents names the outermost such object."""
+    name = place.name if isinstance(place.name, str) else ""
+    return place if any(place.owner) else place._replace(owner=(name, kind.__name__))
+
+
+class _Plain:
+    """A class whose instances have nothing but a `__dict__`."""
+
+
+def has_native_state(kind: type) -> bool:
+    """Returns whether instances have slots, or fields that only compiled code can read."""
+    return kind.__basicsize__ > _Plain.__basicsize__
+
+
+def is_array(value: Any) -> bool:
+    return hasattr(type(value), "__array__") and hasattr(type(value), "shape")
+
+
+def is_routine(value: Any) -> bool:
+    return inspect.isroutine(value) or bool(_wrapped(value))
+
+
+def _private(value: Any) -> dict[str, Any]:
+    """Returns the attributes that `is_setting` leaves out for their underscore."""
+    return {key: one for key, one in getattr(value, "__dict__", {}).items() if key[:1] == "_" and key[-2:] != "__"}
 
 
 def is_simple(value: Any) -> bool:
@@ -385,8 +462,8 @@ def _simple_fields(owner: str, items: list[tuple[Any, Any]], depth: int = 0) -> 
             yield name, copy.copy(value)
         elif isinstance(value, dict):
             yield from _simple_fields(name, list(value.items()), depth + 1)
-        elif _has_plain_bases(type(value)):
-            yield from _simple_fields(name, sorted(_attributes(value).items()), depth + 1)
+        elif has_plain_bases(type(value)):
+            yield from _simple_fields(name, sorted(attributes_of(value).items()), depth + 1)
 
 
 def _resolved(config: Any) -> dict[Any, Any] | list[Any]:
@@ -408,7 +485,7 @@ def _defined_step(kind: type, hooked: Any) -> dict[str, Any]:
     return {} if origin(kind) in map(origin, kind.__bases__) else {"step": getattr(hooked, "__wrapped__", hooked)}
 
 
-def _is_module(value: Any) -> bool:
+def is_module(value: Any) -> bool:
     torch = sys.modules.get("torch")
     return torch is not None and isinstance(value, torch.nn.Module)
 
@@ -418,7 +495,7 @@ def _is_path(value: Any) -> bool:
     return isinstance(value, os.PathLike) or (isinstance(value, str) and len(value) > 1 and os.path.isabs(value))
 
 
-def _is_cache(key: str, value: Any) -> bool:
+def is_cache(key: str, value: Any) -> bool:
     """Whether an attribute is a cache by its name. Code may fill a cache through an alias, which hides the write."""
     return "cache" in key.lower() and isinstance(value, _CONTAINERS)
 
@@ -435,7 +512,7 @@ def _is_generated(kind: type, method: Any) -> bool:
     return is_record and (file == "<string>" or was_sent or source.is_library_file(file))
 
 
-def _has_plain_bases(kind: type) -> bool:
+def has_plain_bases(kind: type) -> bool:
     """Whether no library's code reads the attributes of such an object."""
     return all(base.__name__ in _PLAIN_BASES for base in kind.__mro__ if source.is_library(base))
 
@@ -455,7 +532,7 @@ def _wrapped(value: Any) -> list[Any]:
     return [value.__wrapped__] if hasattr(type(value), "cache_info") else []
 
 
-def _attributes(value: Any) -> dict[str, Any]:
+def attributes_of(value: Any) -> dict[str, Any]:
     found = dict(getattr(value, "__dict__", {}))
     for base in type(value).__mro__:
         for key, slot in vars(base).items() if "__slots__" in vars(base) else ():
@@ -492,7 +569,7 @@ def _checksum(items: list[Any]) -> str:
     return ""
 
 
-def _users_module(name: str, level: int, function: types.FunctionType) -> types.ModuleType | None:
+def users_module(name: str, level: int, function: types.FunctionType) -> types.ModuleType | None:
     """The module that a function imports, unless it is a library. The function may not have run yet."""
     with contextlib.suppress(Exception):  # the function reports that, if it gets there
         name = importlib.util.resolve_name("." * level + name, function.__globals__.get("__package__"))

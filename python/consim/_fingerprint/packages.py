@@ -17,12 +17,12 @@ from consim._fingerprint.source import short_hash
 PREFIX = "package."
 
 # Every run uses these. A result records the numerics of consim and PyTorch itself.
-_FOUNDATIONS = ("consim", "numpy", "torch")
+FOUNDATIONS = ("consim", "numpy", "torch")
 
 
 def signals(modules: Iterable[str]) -> dict[str, Signal]:
     """Returns a signal for the top-level package of each named module, except for the standard library."""
-    names = sorted({one.partition(".")[0] for one in modules}.difference(_FOUNDATIONS))
+    names = sorted({one.partition(".")[0] for one in modules}.difference(FOUNDATIONS))
     sources = {name: _source_files(name) for name in names if name.isidentifier()}
     return {PREFIX + name: Signal(short_hash(map(_checksum, files))) for name, files in sources.items() if files}
 

@@ -19,7 +19,7 @@ Target = tuple[str, str]  # an owner and its attribute or key; the owner of a va
 
 _VARIABLE_LOADS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF")
 _ATTRIBUTE_LOADS = ("LOAD_ATTR", "LOAD_METHOD", "LOAD_SUPER_ATTR", "IMPORT_FROM")
-_MUTATORS = ("add", "append", "appendleft", "clear", "extend", "insert", "pop", "popitem", "setdefault", "update")
+MUTATORS = ("add", "append", "appendleft", "clear", "extend", "insert", "pop", "popitem", "setdefault", "update")
 _WITHOUT_EFFECT = ("annotation", "returns", "type_comment", "kind", "ctx")  # fields of syntax trees
 # Names in the interface of rules are hashed in their former spelling, so that either spelling resumes a run.
 FORMER_HOOKS = {"skip_exchanges": "leaves_out"}
@@ -89,7 +89,7 @@ def uses_of(code: types.CodeType) -> Uses:
                 uses.globals.add(step.argval)
             elif step.opname in _ATTRIBUTE_LOADS:
                 uses.names.add(step.argval)
-                if step.argval in _MUTATORS:
+                if step.argval in MUTATORS:
                     uses.mutated.add(_loaded(steps, i - 1))
             elif step.opname == "IMPORT_NAME":
                 uses.imports.add((step.argval, steps[i - 2].argval or 0))

@@ -6,6 +6,7 @@ stored name.
 
     probes.py            the evidence of a model, its loss and its data
     description.py       code, and the values that it reads (source.py)
+    hidden.py            the private state of library objects
     installed.py         which code is the user's
     packages.py          the source files of installed packages
     evidence.py          fingerprints that survive rounding
@@ -24,7 +25,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from consim import _engine, results
-from consim._fingerprint import evidence, installed, packages
+from consim._fingerprint import evidence, hidden, installed, packages
 from consim._fingerprint.description import Description, describe
 from consim._fingerprint.evidence import Signal
 from consim._fingerprint.source import short_hash
@@ -73,7 +74,13 @@ _BY_METADATA = "installed"  # a signal that identities by the former rule of ins
 _FIELD = "field."
 _MAX_FIELDS = 300  # further fields share one signal
 # Signals that may or may not affect training, by the prefix of their keys. A warning names those that differ.
-_UNCERTAIN = {_FIELD: "the configuration", packages.PREFIX: "installed code"}
+_UNCERTAIN = {_FIELD: "the configuration", packages.PREFIX: "installed code", hidden.PREFIX: "an object"}
+_UNSEEN = "unseen."  # the prefix of a difference that stands for evidence which one side lacks
+_PROBES = {
+    "outputs": "outputs(probe)",
+    "loss.value": "loss(probe)",
+    "optimizer:groups": "optimizer(probe)",
+}
 _WARNINGS = {
     "initial": "the initial parameters differ from those of the stored results, which are reused anyway, since an "
     "unseeded model differs on every start; to train from the new weights, choose another output or output_dir, or "
@@ -125,6 +132,7 @@ class _Part:
 
     def add_uncertain_signals(self) -> None:
         self.signals.update(_uncertain_signals(self._described))
+        self._described = []  # they may hold a whole model
 
     @functools.cached_property
     def _by_other_rule(self) -> dict[str, Signal]:
@@ -146,7 +154,7 @@ class _Part:
         return ""
 
     def differences(self, name: str, identity: str) -> list[str]:
-        """Returns the keys of the signals that differ, up to a colon. Signals that one side lacks are skipped."""
+        """Returns the keys of the signals that differ, up to a colon. A signal that one side lacks is no conflict."""
         if not identity:
             return [] if name == self.legacy_name else ["legacy"]
         stored = evidence.from_text(identity)
@@ -155,9 +163,24 @@ class _Part:
         if _FIELD in stored:
             added += sorted(key for key in stored.keys() ^ signals.keys() if key.startswith(_FIELD))
         changed = [key for key, one in signals.items() if key in stored and not one.matches(stored[key])]
+        if hidden.PREFIX in signals:
+            changed = [key for key in changed if not key.startswith(hidden.PREFIX)] + _of_objects(stored, signals)
         if _UNREGISTERED in stored and _UNREGISTERED in signals and _UNREGISTERED not in changed:
             changed = ["registries" if key == "model" else key for key in changed]
         return list(dict.fromkeys(key.partition(":")[0] for key in added + changed))
+
+
+def _of_objects(stored: Mapping[str, Signal], signals: Mapping[str, Signal]) -> list[str]:
+    """Returns the objects whose hidden state differs, and with the prefix `_UNSEEN` those that can't be compared."""
+    found = []
+    for key in sorted(one for one in stored.keys() | signals.keys() if one.startswith(hidden.PREFIX)):
+        old, new = stored.get(key, evidence.NOTHING), signals.get(key, evidence.NOTHING)
+        if key != hidden.PREFIX and (hidden.UNSEEN in (old, new) or hidden.PREFIX not in stored):
+            found.append(_UNSEEN + key.removeprefix(hidden.PREFIX))
+        elif not new.matches(old):
+            found.append(key)
+    lacking = stored.keys() ^ signals.keys() if hidden.PREFIX in stored else stored.keys() - signals.keys()
+    return found + [_UNSEEN + name for probe, name in _PROBES.items() if any(one.startswith(probe) for one in lacking)]
 
 
 def _uncertain_signals(described: list[Description]) -> dict[str, Signal]:
@@ -167,7 +190,8 @@ def _uncertain_signals(described: list[Description]) -> dict[str, Signal]:
         has_room = key in fields or len(fields) < _MAX_FIELDS
         fields.setdefault(key if has_room else _FIELD + "…", []).append(repr(value))
     of_fields = {key: Signal(short_hash(values)) for key, values in fields.items()}
-    return {**of_fields, **packages.signals(one for part in described for one in part.libraries)}
+    of_objects = {hidden.PREFIX: evidence.NOTHING, **hidden.signals(described)}  # the prefix alone is a mark here too
+    return {**of_fields, **of_objects, **packages.signals(one for part in described for one in part.libraries)}
 
 
 def _evidence_of_task(task: Any) -> Evidence:
@@ -314,7 +338,7 @@ class Outputs:
             stored = None
         if stored is None or not stored.has_parts_of(new):
             return self._continued(path) or new
-        self._note(self._identity.differences(stored))
+        self._note(self._identity.differences(stored), _versions(stored)[0] if any(stored) else "")
         return self._continued(path) or new._replace(model=stored.model, rule=stored.rule)
 
     def new_labels(self) -> Labels:
@@ -330,14 +354,17 @@ class Outputs:
                 return stored
         return None
 
-    def _note(self, differences: list[str]) -> None:
+    def _note(self, differences: list[str], version: str) -> None:
         notes = [_WARNINGS[key] for key in differences if key in _WARNINGS]
         for prefix, subject in _UNCERTAIN.items():
-            if names := sorted({key.removeprefix(prefix) for key in differences if key.startswith(prefix)}):
+            if names := sorted({hidden.title_of(key) for key in differences if key.startswith(prefix)}):
                 notes.append(
                     f"stored results are reused although {subject} has changed ({', '.join(names)}); if that affects "
                     "training, choose another output or output_dir, or pass a new version= with overwrite=True"
                 )
+        unseen = sorted({hidden.title_of(key) for key in differences if key.startswith(_UNSEEN)})
+        if unseen and self._identity.version is None:
+            notes.append(note_on_unseen(unseen, version))
         if overruled := _subjects(differences):
             notes.append(
                 f'stored results are used since they have version "{self._identity.version}", despite {overruled}'
@@ -355,8 +382,15 @@ class Outputs:
         return f"{path}: comes from a run with {found}; {self._advice}{overruling}"
 
 
+def note_on_unseen(names: Sequence[str], version: str) -> str:
+    return (
+        f"stored results are reused although consim can't tell whether {', '.join(names)} has changed; if it has, "
+        f'choose another output or output_dir, and if not, pass version="{version}" to avoid this warning'
+    )
+
+
 def _is_decisive(key: str) -> bool:
-    return key not in _WARNINGS and not key.startswith(tuple(_UNCERTAIN))
+    return key not in _WARNINGS and not key.startswith((*_UNCERTAIN, _UNSEEN))
 
 
 def _subjects(keys: list[str]) -> str:
@@ -401,7 +435,8 @@ def of_run(
     output, resumes = options.output, options.resume
     references = _mentioned([what["scenario"], what["set"]], pathlib.Path(what["file"]).parent)
     if is_temporary and not references:
-        return lambda _: identity.labels, []
+        labels = identity.labels
+        return lambda _: labels, []
     nearby = [*([output] if resumes else []), *pilots_of(output), *references]
     outputs = Outputs(identity, nearby, True, "overwrite=True without resume=True starts over")
     return lambda _: outputs.labels(str(output)) if resumes else outputs.new_labels(), outputs.notes
@@ -420,10 +455,13 @@ def of_planned(task: Any, rule: Any, scenario: str, is_remote: bool) -> tuple[La
         return lambda _: labels, []
     identity = Identity(task, rule, None)
     identity.probe()
-    found = _subjects(identity.differences(labels))
+    differences = identity.differences(labels)
+    variables = [hidden.title_of(key) for key in differences if hidden.is_global(key)]
+    variables += ["the environment variables that the code reads"] * ("environment" in differences)
+    found = _subjects(differences) or (f"differences in {', '.join(variables)}" if variables else "")
     note = (
-        f"results may not be those of this call, since a worker of the executor finds {found}; workers have their own "
-        "global variables, so bind such values with functools.partial, and choose another output_dir"
+        f"results may not be those of this call, since a worker of the executor finds {found}; workers import modules "
+        "themselves, so bind values that you have changed there with functools.partial, and choose another output_dir"
     )
     return lambda _: labels, [note] if found else []
 

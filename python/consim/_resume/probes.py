@@ -17,6 +17,7 @@ from torch import Tensor
 
 from consim._data.node_data import PerNode
 from consim._data.samples import Arrays, Columns, Items, Samples, UserSamples
+from consim._fingerprint import hidden
 from consim._fingerprint.description import TOLERANCE, Description, describe, is_setting, is_simple
 from consim._fingerprint.evidence import NOTHING, Signal, Sketch, of_arrays
 from consim._fingerprint.source import short_hash
@@ -84,7 +85,7 @@ def structure(task: Task) -> tuple[dict[str, Signal], list[Description]]:
         signals["arguments"] = Signal(short_hash(sys.argv[1:]))  # the parsed values may be out of reach, in a cache
     if unregistered:
         signals["model:without_registries"] = unregistered.values
-    return signals, list(parts.values())
+    return signals, [one._replace(is_data=name in ("train", "test", "local_test")) for name, one in parts.items()]
 
 
 def _read_through_model(parts: dict[str, Description]) -> Signal:
@@ -106,7 +107,9 @@ def weights(task: Task) -> Signal:
 
 
 def behavior(task: Task) -> dict[str, Signal]:
-    """Returns some samples, and the outputs and loss at fixed parameters. Omits what fails or is random."""
+    """Returns some samples, and the outputs and loss at fixed parameters. Omits what fails or is random.
+
+    A dataset whose samples can't be compared is marked as unseen, since nothing else covers its files."""
     signals: dict[str, Signal] = {}
     with contextlib.ExitStack() as modes:
         modes.enter_context(torch.inference_mode(False))
@@ -116,6 +119,8 @@ def behavior(task: Task) -> dict[str, Signal]:
             with contextlib.suppress(Exception):  # the run reports it
                 if isinstance(samples, UserSamples) and _is_repeatable(samples):
                     signals[f"{name}.samples"] = _some_samples(samples)
+            if isinstance(samples, UserSamples) and f"{name}.samples" not in signals:
+                signals[hidden.key_of(name, "samples")] = hidden.UNSEEN
         with contextlib.suppress(Exception):
             if _is_repeatable(task.train):
                 signals.update(_at_fixed_point(task))
@@ -123,7 +128,7 @@ def behavior(task: Task) -> dict[str, Signal]:
             if task.optimizer:
                 signals["optimizer:groups"] = _hyperparameters(task.optimizer)
     suffix = f":{short_hash([repr(task.params)])}" if task.params else ""  # the scenario compares the params
-    return {key if key.endswith(".samples") else key + suffix: one for key, one in signals.items()}
+    return {key if "samples" in key else key + suffix: one for key, one in signals.items()}
 
 
 def _hyperparameters(recipe: Recipe) -> Signal:
