@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+import concurrent.futures
 import contextlib
 import dataclasses
 import os
 import pathlib
-import pickle
+import re
 import time
 import traceback
 import uuid
+import warnings
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from consim import _engine, runs, sweep_devices
+from consim._executor import parcel, pools, settings
 from consim._output import _notes
 from consim._output.progress import Bar
 from consim._torch import signals
@@ -22,14 +25,44 @@ from consim.results import Result
 
 POLLING_INTERVAL = 0.05  # seconds
 
-_NOTES = "consim_notes"  # the attribute in which an exception carries the notes of its run to the sweep
+_NOTES = "consim_notes"  # the attribute in which an exception carries the notes of its run
+_NOT_STARTED = "not started: the sweep was stopped, or the worker can't see output_dir"
 
 
 @dataclasses.dataclass
 class Outcome:
+    """The value of a task. It describes an exception in words, since the caller may be unable to unpickle that."""
+
     status: str
     notes: list[str] = dataclasses.field(default_factory=list)
     idle: list[str] = dataclasses.field(default_factory=list)  # notes on `threads` and the like
+    is_error: bool = False  # whether the status is the text of an exception
+    traceback: str = ""  # unless the exception is an InputError
+    rejection: str = ""  # the reason why no worker of this executor can execute the sweep
+    report: parcel.Report = dataclasses.field(default_factory=parcel.Report)
+    usage: pools.Usage | None = None  # of a run that has taken all cores by default
+
+    @staticmethod
+    def of(error: BaseException) -> Outcome:
+        outcome = Outcome(f"{type(error).__name__}: {error}", vars(error).pop(_NOTES, []), is_error=True)
+        if isinstance(error, parcel.Rejection):
+            outcome.rejection = str(error)
+        elif isinstance(error, RuntimeError) and "fork-based multiprocessing" in str(error):
+            outcome.rejection = f"executor: PyTorch can't train in a fork after a backward pass; {pools.SPAWN}"
+        elif not isinstance(error, _engine.InputError):
+            outcome.traceback = "".join(traceback.format_exception(type(error), error, error.__traceback__)).rstrip()
+        return outcome
+
+
+@dataclasses.dataclass(frozen=True)
+class _SharedWork(runs.Work):
+    """Work that takes only its share of the cores by default."""
+
+    cores: int = 0
+
+    @property
+    def workers(self) -> int:
+        return self.cores if self.cores and not (self.threads or self.processes) else super().workers
 
 
 _open: set[_engine.Sweep] = set()  # the sweeps that may hold locks on their folders
@@ -67,17 +100,28 @@ class Execution:
         self.errors: dict[str, str] = {}  # the exceptions of runs, by name
         self.failures: dict[str, str] = {}
         self.idle: list[list[str]] = []  # Outcome.idle of each run
+        self.parcel: parcel.Parcel | None = None
+        self.usages: list[pools.Usage] = []
+        self.has_outcomes = False  # whether a task has returned
+        self.shown: dict[Any, Any] = {}  # the registry of the warnings that come from workers
 
     def __enter__(self) -> Execution:
         _open.add(self.planned)
         try:
             self.planned.begin_stage()
             if self.executor is not None and self.total:
-                self.marker.touch()
+                self._prepare_tasks()
         except BaseException:
             self._release()
             raise
         return self
+
+    def _prepare_tasks(self) -> None:
+        work = dataclasses.replace(self.work, device=sweep_devices.for_executor(str(self.work.device)))
+        self.parcel = parcel.Parcel(vars(work), self.executor, f"{self.marker}{parcel.SUFFIX}")
+        if pools.is_process_pool(self.executor):  # it would pickle later, in another thread
+            self.parcel.pack()
+        self.marker.touch()
 
     def __exit__(self, *error: object) -> None:
         try:
@@ -123,6 +167,8 @@ class Execution:
                 time.sleep(10 * POLLING_INTERVAL)
         self._show_progress()
         yield from self.planned.finish()
+        yield from self.parcel.notes if self.parcel else ()
+        parcel.remove_abandoned(self.marker.parent)
         if self.idle and not self.reused:
             yield from (note for note in self.idle[0] if all(note in other for other in self.idle))
         self.all = self.planned.runs()
@@ -133,6 +179,8 @@ class Execution:
         }
 
     def _release(self) -> None:
+        if self.parcel is not None:
+            self.parcel.close()
         self.planned.close_stage()
         _open.discard(self.planned)
 
@@ -141,61 +189,63 @@ class Execution:
             self.bar.show(self.total - self.planned.left(), self.total)
 
     def _begin(self, i: int, run: dict[str, Any], begin_from: list[str]) -> list[str]:
-        work = dataclasses.replace(self.work, callbacks=None) if self.all[i]["is_pilot"] else self.work
-        run = {**run, "replaces": _version_of(run["output"])}
+        run = {**run, "replaces": _version_of(run["output"]), "is_pilot": self.all[i]["is_pilot"]}
         if self.executor is None:
             with Bar(self.progress, desc=self.all[i]["name"], leave=False) as bar:
-                return self._end(i, lambda: _make(run, begin_from, work, progress=bar.show))
-        work = dataclasses.replace(work, device=sweep_devices.for_executor(str(work.device)))
-        self.running[i] = self.executor.submit(_make, run, begin_from, _Portable(**vars(work)), str(self.marker))
+                return self._end(i, lambda: _make(run, begin_from, self.work, progress=bar.show))
+        run["cores"] = pools.cores_per_run(self.executor, self.planned.left())
+        try:
+            self.running[i] = self.executor.submit(_make, run, begin_from, self.parcel, str(self.marker))
+        except Exception as error:
+            self._check_executor(i, error)
+            raise
         return []
 
     def _end(self, i: int, result: Callable[[], Outcome]) -> list[str]:
         name = self.all[i]["name"]
         try:
             outcome = result()
+            self.has_outcomes = True
         except Exception as error:
             signals.raise_held()  # which is no failure of the run
-            outcome = Outcome(f"{type(error).__name__}: {error}", vars(error).pop(_NOTES, []))
-            if not isinstance(error, _engine.InputError) and outcome.status not in self.errors.values():
-                lines = traceback.format_exception(type(error), error, error.__traceback__)
-                outcome.notes.append(f"the run {name} failed:\n{''.join(lines).rstrip()}")
+            self._check_executor(i, error)
+            outcome = Outcome.of(error)
+        if outcome.rejection:
+            raise _engine.InputError(outcome.rejection)
+        for text, category, file, line in outcome.report.warnings:
+            warnings.warn_explicit(text, category, file, line, registry=self.shown)
+        if outcome.traceback and outcome.status not in self.errors.values():
+            outcome.notes.append(f"the run {name} failed:\n{outcome.traceback}")
+        if outcome.is_error:
             self.errors[name] = outcome.status
         self.idle.append(outcome.idle)
         self.planned.end(i, outcome.status)
-        return outcome.notes
+        return [*outcome.notes, *outcome.report.notes, *self._notes_on_cores(outcome.usage)]
+
+    def _check_executor(self, i: int, error: Exception) -> None:
+        """Raises InputError if an exception of the executor means that none of its tasks can start."""
+        if self.parcel is not None and self.parcel.rejection is not None:
+            raise _engine.InputError(str(self.parcel.rejection)) from None
+        has_started = self.has_outcomes or any(os.path.exists(self.all[k]["output"]) for k in [i, *self.running])
+        imports_script = pools.start_method(self.executor) in ("spawn", "forkserver")
+        if isinstance(error, concurrent.futures.BrokenExecutor) and imports_script and not has_started:
+            raise _engine.InputError(
+                f"executor: a worker has ended before any run began, and may have printed why; {pools.GUARD}"
+            ) from error
+
+    def _notes_on_cores(self, usage: pools.Usage | None) -> list[str]:
+        if usage is None:
+            return []
+        competes = any(map(usage.competes_with, self.usages))
+        self.usages.append(usage)
+        note = "the executor starts several runs on one machine, and each takes all cores; pass threads= to share them"
+        return [note] if competes else []
 
 
 def _cause(run: dict[str, Any]) -> str:
     """Returns the status of an incomplete result, or else why the run has none."""
     has_result = run["status"] != "blocked" and os.path.exists(run["output"])
     return str(run["status"] if has_result else run["reason"] or run["status"])
-
-
-class _Portable(runs.Work):
-    """Work that an executor can pickle even if it has lambdas or local classes.
-
-    Other work is left to the executor's own pickler, which may put tensors in shared memory."""
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        fields = vars(self)
-        if not _is_picklable(fields):
-            with contextlib.suppress(Exception):  # the executor's pickler may succeed, or else reports the cause
-                import cloudpickle
-
-                return pickle.loads, (cloudpickle.dumps(runs.Work(**fields)),)
-        return runs.Work, tuple(fields.values())
-
-
-def _is_picklable(value: Any) -> bool:
-    class WithoutArrays(pickle.Pickler):
-        def persistent_id(self, value: Any) -> int | None:
-            return 0 if hasattr(type(value), "__array__") else None
-
-    with open(os.devnull, "wb") as sink, contextlib.suppress(Exception):
-        WithoutArrays(sink).dump(value)
-        return True
-    return False
 
 
 def _was_stopped_by_callback(output: str) -> bool:
@@ -220,11 +270,44 @@ def _version_of(output: str) -> tuple[int, int] | None:
 
 
 def _make(
-    run: dict[str, Any], begin_from: list[str], work: runs.Work, marker: str = "", progress: Any = None
+    run: dict[str, Any], begin_from: list[str], work: runs.Work | parcel.Parcel, marker: str = "", progress: Any = None
 ) -> Outcome:
-    """Executes one run, possibly on another machine."""
+    """Executes one run, possibly on another machine. Queued jobs name this function, and older ones pass a `Work`."""
     if marker and (_engine.signal_is_pending() or not pathlib.Path(marker).exists()):
-        return Outcome("not started: the sweep was stopped, or the worker can't see output_dir")
+        return Outcome(_NOT_STARTED)
+    if isinstance(work, runs.Work):
+        return _execute(run, begin_from, work, marker, progress)
+    report, start = parcel.Report(), time.monotonic()
+    with signals.deferred():  # the exception of a scheduler's handler has to reach the executor
+        try:
+            with work.opened(report) as (arguments, modes):
+                shared = _SharedWork(**arguments, cores=run["cores"])
+                outcome = _with_modes(modes, run, lambda: _execute(run, begin_from, shared, marker))
+            if run["can_use_gpu"] and not (run["is_script"] or shared.cores or shared.threads or shared.processes):
+                outcome.usage = pools.Usage.since(start, shared.workers)
+        except Exception as error:
+            outcome = Outcome.of(error) if os.path.exists(marker) else Outcome(_NOT_STARTED)
+    outcome.report = report
+    return outcome
+
+
+def _with_modes(modes: dict[str, Any], run: dict[str, Any], execute: Callable[[], Outcome]) -> Outcome:
+    """In a fork, multithreaded kernels get a new thread, since the main one would wait for its parent's OpenMP team."""
+
+    def call() -> Outcome:
+        with contextlib.ExitStack() as stack:
+            settings.apply_to_thread(modes, stack)
+            return execute()
+
+    if not pools.is_fork() or not re.search(r"\bthreads_per_gradient = (?!1\b)", run["scenario"]):
+        return call()
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        return thread.submit(call).result()
+
+
+def _execute(run: dict[str, Any], begin_from: list[str], work: runs.Work, marker: str, progress: Any = None) -> Outcome:
+    if run.get("is_pilot"):
+        work = dataclasses.replace(work, callbacks=None)
     what = {"scenario": run["scenario"], "file": "", "set": {}, "output": run["output"]}
     # A scheduler may requeue the task, which then resumes the result with which it has replaced the old one.
     starts_over = run["starts_over"] and _version_of(run["output"]) in (run["replaces"], None)

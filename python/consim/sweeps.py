@@ -17,8 +17,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs
+from consim._executor import pools
 from consim._fingerprint import evidence
-from consim._output import metric_names
+from consim._output import _notes, metric_names
 from consim._resume import identity, rule_state
 from consim._torch import devices, signals, torch_state
 from consim.comparisons import table
@@ -64,7 +65,7 @@ class Sweep:
 
     def table(self, *values: str, over_seeds: bool = False) -> pandas.DataFrame:
         """Compares the sweep's results; see `consim.table` for the arguments and the returned DataFrame."""
-        return table([result.path for result in self.results.values()], *values, over_seeds=over_seeds)
+        return table(self.results, *values, over_seeds=over_seeds)
 
     def __repr__(self) -> str:
         count = len(self.results.keys() | self.failures.keys())
@@ -79,10 +80,10 @@ class Warner:
     def __init__(self, is_noise: Callable[[str], bool] = lambda _: False) -> None:
         self._is_noise, self._warned = is_noise, {""}
 
-    def __call__(self, note: str, stacklevel: int = 5) -> None:
+    def __call__(self, note: str) -> None:
         if note not in self._warned and not self._is_noise(note):
             self._warned.add(note)
-            warnings.warn(note, stacklevel=stacklevel)
+            _notes.warn_caller(note)
 
 
 def sweep(
@@ -182,6 +183,7 @@ def execute(
 ) -> Sweep:
     """Runs the sweep in `source` with the arguments of `sweep`. It may be a stage of a `study`."""
     work = runs.Work.of(arguments)
+    pools.prepare(arguments["executor"], vars(work))
     folder = pathlib.Path(arguments["output_dir"]).absolute()
     if folder.is_file():
         raise _engine.InputError(f"output_dir: {folder} is a file; expected a folder")
@@ -191,8 +193,9 @@ def execute(
     how: dict[str, Any] = {"set": runs.with_graphs(set or {}), "retry_failed": retry_failed, "overwrite": overwrite}
     if model is not None and isinstance(how["set"].get("workload"), Mapping):  # it replaces the completed table
         how["set"]["workload"] = {"dataset": "given", "model": "given", **how["set"]["workload"]}
+    program_notes: list[str] = []
     if work.program is not None:
-        how["set"]["script.function"] = _program_name(work)
+        how["set"]["script.function"], program_notes = _program_name(work)
 
     def warn(notes: Iterable[str]) -> None:
         for note in notes:
@@ -229,6 +232,7 @@ def execute(
     while True:
         warn([*notes, *planned.notes(), *reuse_notes])
         with Execution(planned, folder, arguments["executor"], work, arguments["progress"]) as stage:
+            warn(program_notes if stage.reused else [])
             warn(stage.run())
         signals.raise_held()
         if not planned.is_tuning:
@@ -246,27 +250,34 @@ def execute(
     return done
 
 
-def _program_name(work: runs.Work) -> str:
-    """Names a launched function with a fingerprint of its code and values, so that a change isn't taken for it."""
-    from consim._fingerprint import description, source
+def _program_name(work: runs.Work) -> tuple[str, list[str]]:
+    """Names a launched function with a fingerprint of its code and values, so that a change isn't taken for it.
+
+    Also returns the notes for reused results, which store nothing else of the function."""
+    from consim._fingerprint import description, hidden, source
 
     if not callable(work.program) or work.model is not None:
         raise _engine.InputError("program: expected a function, and no model= with it; for a script, set script.path")
-    label = work.version
+    label, notes = work.version, []
     if label is None:
         found = description.describe(work.program)
         label = source.short_hash([found.code.digest.partition("/")[0], str(found.values), str(found.paths)])
-    return f"{getattr(getattr(work.program, 'func', work.program), '__qualname__', 'function')} ({label})"
+        if unseen := [hidden.title_of(key) for key in hidden.signals([found])]:
+            notes.append(identity.note_on_unseen(unseen, label))
+    return f"{getattr(getattr(work.program, 'func', work.program), '__qualname__', 'function')} ({label})", notes
 
 
 def _source(
     scenario: runs.Scenario, axes: Mapping[str, Sequence[Any]] | None, tune: Mapping[str, Any] | None
 ) -> dict[str, Any]:
-    """Returns the sweep file, or TOML texts of a sweep and its base with paths relative to the working directory."""
+    """Returns the sweep file, or TOML texts of a sweep and its base with paths relative to the working directory.
+
+    File names are absolute, since the sweep reads them again after its trials, which may change that directory."""
     if isinstance(scenario, Mapping):
         base, base_text = _DICT, _engine.toml(runs.with_graphs(scenario))
     elif axes is None and tune is None:
-        return {"file": os.fspath(scenario), "text": None, "base_text": None}
+        file = pathlib.Path(scenario).absolute() if os.path.isfile(scenario) else scenario  # or else an example
+        return {"file": os.fspath(file), "text": None, "base_text": None}
     else:
         base, base_text = os.fspath(scenario), None
     keys: dict[str, Any] = {"base": base, "axes": _axes(axes or {})}
@@ -274,7 +285,7 @@ def _source(
         keys["tune"] = {**tune, "axes": _axes(tune.get("axes", {}))}
         if isinstance(tune.get("seeds"), range):
             keys["tune"]["seeds"] = list(tune["seeds"])
-    return {"file": _ARGUMENTS, "text": _engine.toml(keys), "base_text": base_text}
+    return {"file": os.path.abspath(_ARGUMENTS), "text": _engine.toml(keys), "base_text": base_text}
 
 
 def _with_metrics(tune: Mapping[str, Any], metrics: Any) -> dict[str, Any]:
@@ -294,6 +305,9 @@ def _axes(axes: Mapping[str, Sequence[Any]]) -> dict[str, list[Any]]:
 def _in_terms_of_arguments(message: str, source: Mapping[str, Any]) -> str:
     """Rewrites a message for Python callers, without the line numbers of generated TOML."""
     place = r"(:\d+){0,2}: "
+    if source["file"].endswith(_ARGUMENTS):
+        for name in (_ARGUMENTS, _DICT):
+            message = message.replace(source["file"].removesuffix(_ARGUMENTS) + name, name)
     message = re.sub(rf"{_ARGUMENTS}{place}(?=tune|base)", "", message)
     message = re.sub(rf"{_ARGUMENTS}{place}", "axes: ", message)
     if source["base_text"] is not None:

@@ -459,9 +459,13 @@ class StoredResults(unittest.TestCase):
             self.sweep("from my_method import Mine as rule")
 
     def test_a_worker_reports_that_it_runs_something_else(self):
-        with concurrent.futures.ThreadPoolExecutor(2) as pool, torch.autocast("cpu", torch.bfloat16):
-            with self.assertWarnsRegex(UserWarning, "a worker of the executor finds differences in the torch.autocast"):
-                self.sweep(seeds=(1, 2), executor=pool)  # autocast is a setting of the calling thread
+        text = "import threading\nown = threading.local(); own.scale = 2\n"  # the pool's threads lack this attribute
+        text += "loss = lambda o, t: F.cross_entropy(o * getattr(own, 'scale', 1), t)"
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            with self.assertWarnsRegex(
+                UserWarning, "a worker of the executor finds differences in the value of the loss"
+            ):
+                self.sweep(text, seeds=(1, 2), executor=pool)
 
     def test_a_sweep_accepts_results_of_workers_that_are_not_forked(self):
         (self.folder / "script.py").write_text(f"SCENARIO = {SCENARIO}\n{SCRIPT}")

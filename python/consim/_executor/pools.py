@@ -1,0 +1,95 @@
+"""Reads what an executor reveals about itself, and checks the process in which a task has arrived.
+
+The interface of executors has only `submit`. The pools of concurrent.futures and of loky also have private attributes,
+without which consim treats an executor like that of a cluster."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import multiprocessing
+import os
+import socket
+import threading
+import time
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from consim import _engine
+from consim._executor.references import References
+
+SPAWN = 'pass mp_context=multiprocessing.get_context("spawn") to the pool'
+GUARD = (
+    'the start methods "spawn" and "forkserver" import the script in each worker, so it must create the pool and call '
+    'consim under `if __name__ == "__main__":`'
+)
+
+
+def is_process_pool(executor: Any) -> bool:
+    """Returns whether the workers are other processes on this machine."""
+    return hasattr(executor, "_processes") and hasattr(executor, "_max_workers")
+
+
+def start_method(executor: Any) -> str:
+    """Returns the start method of a pool of concurrent.futures, or ""."""
+    context = getattr(executor, "_mp_context", None)
+    return str(context.get_start_method()) if context else ""
+
+
+def prepare(executor: Any, arguments: Mapping[str, Any]) -> None:
+    """Rejects a script that a worker is importing. Starts a pool that forks, before planning runs the user's code.
+
+    That code may start threads, which a fork wouldn't have."""
+    if is_process_pool(executor) and getattr(multiprocessing.current_process(), "_inheriting", False):
+        raise RuntimeError(f"a worker process starts a sweep while it imports the main module; {GUARD}")
+    if start_method(executor) == "fork" and not executor._processes:
+        for file in References(arguments).files():
+            file.value.flush()  # or else each worker would write the buffer again
+        executor.submit(int)
+
+
+def cores_per_run(executor: Any, runs: int) -> int:
+    """Returns each run's share of the cores while `runs` have yet to end, or 0 if the executor may be remote."""
+    if not (is_process_pool(executor) or isinstance(executor, concurrent.futures.ThreadPoolExecutor)):
+        return 0
+    return int(max(1, _engine.usable_cores() // max(1, min(executor._max_workers, runs))))
+
+
+def initialized_names(executor: Any) -> set[str]:
+    """Returns the names that the pool's initializer writes. The workers keep their own values of these."""
+    return References({"initializer": getattr(executor, "_initializer", None)}).written
+
+
+def has_callers_environment(executor: Any) -> bool:
+    """Returns whether the workers are meant to have the caller's environment variables."""
+    return is_process_pool(executor) and not (
+        getattr(executor, "_initializer", None) or getattr(executor, "_env", None)
+    )
+
+
+def is_fork() -> bool:
+    """Returns whether this process is a worker with a copy of its parent's memory, but without its threads."""
+    return getattr(multiprocessing.current_process(), "_start_method", None) in ("fork", "forkserver")
+
+
+def is_lost(value: Any) -> bool:
+    """Returns whether a value is a thread that has stayed behind in the parent. A daemon may have ended there since."""
+    if not issubclass(type(value), threading.Thread) or value.ident is None or value.is_alive() or not is_fork():
+        return False
+    return bool(value.daemon or os.path.exists(f"/proc/{os.getppid()}/task/{value.native_id}"))
+
+
+class Usage(NamedTuple):
+    """The cores that a run could use, the number of its workers, and when it ran by its machine's clock."""
+
+    place: tuple[str, frozenset[int]]
+    workers: int
+    start: float
+    end: float
+
+    @staticmethod
+    def since(start: float, workers: int) -> Usage:
+        return Usage((socket.gethostname(), frozenset(os.sched_getaffinity(0))), workers, start, time.monotonic())
+
+    def competes_with(self, other: Usage) -> bool:
+        overlaps = self.place == other.place and self.start < other.end and other.start < self.end
+        return overlaps and self.workers > 1 and self.workers + other.workers > len(self.place[1])
