@@ -102,6 +102,7 @@ nav:
       - Experiments:
           - consensus-study.md
           - sweeps.md
+          - executors.md
           - checkpoints.md
           - figures.md
           - gpu.md

@@ -130,7 +130,7 @@ def sweep(
         set: Keys to override in all runs.
         output_dir: The folder for the results.
         executor: Runs the points, through its `submit` method: an executor of `concurrent.futures`, submitit or a
-            similar library. By default, this process runs them one after another.
+            similar library (docs/executors.md). By default, this process runs them one after another.
         retry_failed: Also repeat runs that failed or diverged.
         overwrite: Replace results in the folder that come from other settings or other input files.
         program: A `torch.distributed` function that each run launches, as with `consim.launch`. It gets the keys
@@ -151,7 +151,7 @@ def sweep(
         callbacks: Callbacks for each run, including trials. They don't decide whether a result is reused.
         rule: A custom algorithm, as for `consim.run`.
         params: Your own hyperparameters, as for `consim.run`. `axes` and `tune` vary them as `"params.NAME"`.
-        threads: The number of workers per run.
+        threads: The number of workers per run. By default, the runs on a pool share the cores.
         processes: The number of worker processes per run.
         backend: Where the nodes' state is kept, as for `consim.run`.
         kernels: Use consim's faster CPU kernels, as for `consim.run`.
@@ -164,7 +164,8 @@ def sweep(
         The results, the failures and the tuned values.
 
     Raises:
-        InputError: The sweep is invalid, the folder has results of other settings, or all trials of a group diverged.
+        InputError: The sweep is invalid, the folder has results of other settings, all trials of a group diverged, or
+            an object can't be sent to the executor's workers.
 
     Example:
         >>> tune = {"axes": {"optimizer.learning_rate": [0.01, 0.1, 1.0]}, "seeds": [101], "lowest": "train_loss"}

@@ -37,6 +37,7 @@ PYTHON_BLOCKS = {
     "algorithms": (1, "tests/apps/test_attackers.py"),
     "checkpoints": (1, "tests/python/test_documentation.py"),
     "consensus-study": (1, "tests/python/test_documentation.py"),
+    "executors": (1, "tests/python/test_executors.py"),
     "figures": (1, "tests/apps/test_export.py"),
     "language-models": (3, "tests/apps/test_text.py", "tests/python/test_other_tools.py"),
     "large-models": (1, "tests/python/test_documentation.py"),

@@ -251,7 +251,7 @@ class Records(InFolder):
         rows = []
         with pool() as executor:
             _, notes = sweep("results", executor, callbacks=[lambda row: rows.append(row)])
-        self.assertEqual([note.partition(",")[0] for note in notes], ["rows changes only in the executor's workers"])
+        self.assertEqual([note.partition(" in ")[0] for note in notes], ["the runs change rows only"])
 
     def test_a_file_gets_each_line_once(self):
         with open("here.log", "a") as log, self.log_to(log):
@@ -423,6 +423,19 @@ class StartMethods(InFolder):
     def test_a_script_does_too(self):
         pathlib.Path("script.py").write_text(f"SCENARIO = {SCENARIO}{PROGRAM}")
         subprocess.run([sys.executable, "script.py", "spawn", "forkserver"], check=True)
+
+    @current
+    def test_the_example_of_the_manual_logs_every_step(self):
+        from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
+
+        page = pathlib.Path(__file__).resolve().parents[2] / "docs" / "executors.md"
+        pathlib.Path("script.py").write_text(page.read_text(encoding="utf-8").split("```python")[1].split("```")[0])
+        ended = subprocess.run([sys.executable, "script.py"], capture_output=True, text=True, check=True)
+        self.assertNotIn("executor", ended.stderr)
+        boards = [EventAccumulator(str(one), {"histograms": 0}).Reload() for one in self.folder.glob("boards/logits-*")]
+        self.assertEqual([{one.step for one in board.Histograms("logits")} for board in boards], [set(range(20))] * 2)
+        boards = [EventAccumulator(str(one)).Reload() for one in self.folder.glob("boards/results/*")]
+        self.assertEqual(["steps/confidence" in board.Tags()["scalars"] for board in boards], [True] * 2)
 
     def test_a_script_without_the_guard_is_told_to_add_it(self):
         pathlib.Path("script.py").write_text(

@@ -321,7 +321,7 @@ def _notes_on_records(references: References, before: Mapping[str, Any]) -> list
             notes.append(f"a worker of the executor can't flush {one.name}: {error}")
     if names := [name for name, state in references.states().items() if before.get(name, state) != state]:
         notes.append(
-            f"{', '.join(names[:3])} changes only in the executor's workers, where each run has its own copy; to "
+            f"the runs change {', '.join(names[:3])} only in the executor's workers, where each has its own copy; to "
             "record numbers, call consim.log in the step, and read them from the results"
         )
     for name in [one.name for one in files if "a" not in str(getattr(one.value, "mode", "a"))][:1]:

@@ -69,7 +69,7 @@ class References:
 
     def states(self) -> dict[str, list[Any]]:
         """Returns, by name, a summary of each value that the code may record something in."""
-        states = collections.defaultdict(list)
+        states: dict[str, list[Any]] = collections.defaultdict(list)
         for one in self.found:
             is_record = not one.is_input or isinstance(one.value, list)
             if is_record and not one.library_depth and "cache" not in one.name.lower():
@@ -134,8 +134,9 @@ class References:
 
     def _add_definition(self, code: Any) -> None:
         """A function or a class of the main module is also one of its variables."""
-        if code.__module__ == "__main__" and getattr(sys.modules["__main__"], code.__qualname__, None) is code:
-            self.variables["__main__", code.__qualname__] = code
+        name = code.__qualname__
+        if code.__module__ == "__main__" and getattr(sys.modules["__main__"], name, None) is code:
+            self.variables["__main__", name] = code
 
     def _search_object(self, found: Found) -> None:
         value = found.value

@@ -129,12 +129,12 @@ def apply_to_thread(values: Mapping[str, Any], stack: contextlib.ExitStack) -> N
     torch.set_flush_denormal(values["flushes_denormals"])
 
 
-_DEFAULT_MODES = {"autocast": {"cpu": None, "cuda": None}, "device": "cpu", "flushes_denormals": False}
+_DEFAULT_MODES: dict[str, Any] = {"autocast": {"cpu": None, "cuda": None}, "device": "cpu", "flushes_denormals": False}
 
 
 def _default_device() -> str:
     """`torch.get_default_device` would initialize CUDA."""
-    modes = getattr(sys.modules["torch"].overrides, "_get_current_function_mode_stack", list)()
+    modes: Any = getattr(sys.modules["torch"].overrides, "_get_current_function_mode_stack", list)()
     return next((str(one.device) for one in reversed(modes) if type(one).__name__ == "DeviceContext"), "cpu")
 
 
