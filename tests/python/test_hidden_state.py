@@ -11,11 +11,13 @@ import unittest
 import warnings
 from unittest import mock
 
+import torch
 from environment import current
 from test_identity import SCENARIO, identity_of, program
 from test_sweeps import InFolder, warned
 
 import consim
+from consim import runs, sweeps
 from consim._fingerprint import evidence, hidden
 
 # The loss reads `thing` only while it trains, so the probes in evaluation mode see nothing.
@@ -193,6 +195,14 @@ class Warnings(InFolder):
         (note,) = self.notes(text)
         self.assertIn("can't tell whether table (Connection) has changed", note)
         self.assertEqual(self.notes(text, version=note.split('"')[-2]), [])
+
+    def test_a_launched_function_has_no_record_of_its_objects(self):
+        def notes(thing, version=None):
+            work = runs.Work(None, None, None, None, None, 1, None, "cpu", version, program=lambda: thing)
+            return sweeps._program_name(work)[1]
+
+        self.assertIn("can't tell whether thing (Beta) has changed", notes(torch.distributions.Beta(1.0, 1.0))[0])
+        self.assertEqual(notes(torch.distributions.Beta(1.0, 1.0), "v1") + notes({"mu": 1}), [])
 
     @current
     def test_an_ordinary_program_is_quiet_in_the_same_and_in_a_new_process(self):

@@ -142,8 +142,10 @@ class _Pickler(cloudpickle.CloudPickler):
         is_dense = tensor.layout == torch.strided and not (tensor.is_quantized or tensor.is_nested)
         is_plain = is_dense and tensor.device.type in ("cpu", "cuda") and not compat.has_subclass([kind])
         state = vars(tensor), compat.autograd_state(tensor)
-        if not is_plain or tensor.is_conj() or tensor.is_neg():
+        if not is_plain:
             return *tensor.__reduce_ex__(5), state, None, None, _set_tensor_state
+        if tensor.is_conj() or tensor.is_neg():
+            return torch.clone, (tensor.resolve_conj().resolve_neg(),)
         layout = tuple(tensor.shape), tensor.stride(), tensor.storage_offset()
         if tensor.grad_fn is not None and tensor._base is not None and tensor._base.dtype == tensor.dtype:
             return torch.as_strided, (tensor._base, *layout)  # gradients reach the weight that it views

@@ -35,6 +35,8 @@ _ATTRIBUTES = (
     "backends.cuda.matmul.allow_bf16_reduced_precision_reduction",
     "distributions.Distribution._validate_args",
 )
+# PyTorch 1.13 asserts that a setting exists, and newer versions can read only one of the two settings for TF32.
+_UNREADABLE = (AttributeError, AssertionError, RuntimeError, FileNotFoundError)
 _WITH_GLOBAL_HOOKS = ("torch.nn.modules.module", "torch.optim.optimizer")
 
 
@@ -68,7 +70,7 @@ def of_pytorch() -> dict[str, Any]:
     """Returns PyTorch's global settings and hooks, or nothing if it isn't loaded."""
     values = {}
     for name, (get, _) in _pytorch_settings().items() if "torch" in sys.modules else ():
-        with contextlib.suppress(AttributeError, RuntimeError):  # of the old and the new TF32 settings, only one works
+        with contextlib.suppress(*_UNREADABLE):
             values[name] = get()
     return values
 
@@ -146,7 +148,7 @@ def _apply(settings: Mapping[str, Setting], values: Mapping[str, Any], stack: co
     for name, (get, assign) in settings.items():
         try:
             before = get()
-        except (AttributeError, RuntimeError, FileNotFoundError):  # it can't be read, and so can't be restored
+        except _UNREADABLE:  # then it can't be restored
             if name in values:
                 assign(values[name])
             continue

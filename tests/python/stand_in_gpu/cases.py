@@ -214,6 +214,14 @@ def sweeps_run_in_forked_pools():
             sweep = consim.sweep(RING, axes={"seed": [1]}, output_dir=device, executor=pool, **options, **WORK)
         assert not sweep.failures, sweep.failures
     try:
+        torch.zeros(1, requires_grad=True).sum().backward()
+        with ProcessPoolExecutor(1, FORK) as pool:
+            consim.sweep(RING, axes={"seed": [1]}, output_dir="late", executor=pool, model=nn.Linear(16, 2), **WORK)
+    except consim.InputError as refusal:
+        assert "spawn" in str(refusal)
+    else:
+        raise AssertionError("forks can't train after a backward pass")
+    try:
         consim.run(RING, model=nn.Linear(16, 2), processes=2, **WORK)
     except consim.InputError as refusal:
         assert "CUDA_VISIBLE_DEVICES" in str(refusal)
