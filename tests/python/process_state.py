@@ -9,6 +9,7 @@ import ctypes
 import gc
 import glob
 import importlib
+import importlib.util
 import json
 import locale
 import logging
@@ -203,7 +204,8 @@ def changes(call, state):
 def main(mode, *names):
     if mode == "warm":
         for name in LIBRARIES:
-            importlib.import_module(name)
+            if importlib.util.find_spec(name):  # PyTorch 1.13 has no torch._dynamo
+                importlib.import_module(name)
         sys.modules["torch"].set_num_threads(3)
     choose_unusual_settings()
     for name in names:

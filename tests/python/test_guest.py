@@ -19,7 +19,7 @@ import warnings
 import numpy
 import process_state
 import torch
-from environment import CAN_LAUNCH, launches
+from environment import CAN_LAUNCH, current, launches
 
 import consim
 from consim.launcher._coordinator.processes import many_open_files
@@ -56,6 +56,7 @@ class ProcessState(InFolder):
         self.assertCountEqual(process_state.CALLS, FUNCTIONS)
         self.assert_unchanged("warm", RUNNABLE)
 
+    @current  # importing PyTorch 1.13 leaves a reference cycle with the caller's frames, which keeps temporary results
     def test_no_public_function_changes_it_while_importing_libraries(self):
         self.assert_unchanged("cold", RUNNABLE)
 
