@@ -129,7 +129,12 @@ class Execution:
             self.bar.close()
             # Cancelling a Slurm job kills it, so the checkpoints come first. Another Ctrl-C ends the wait.
             while any(_may_be_writing(self.all[i]["output"]) and not f.done() for i, f in self.running.items()):
+                if _engine.runs_are_abandoned():  # on a thread pool, whose runs have taken the first Ctrl-C
+                    break
                 time.sleep(POLLING_INTERVAL)
+        except KeyboardInterrupt:
+            pools.kill_if_blocked(self.executor, list(self.running.values()))
+            raise
         finally:
             self._release()
             for future in self.running.values():

@@ -1,9 +1,12 @@
 """A blocked worker is reported, a second Ctrl-C ends its run, and no worker process outlives the caller."""
 
+import contextlib
 import os
+import queue
 import signal
 import subprocess
 import sys
+import threading
 import unittest
 
 from environment import forks
@@ -11,7 +14,7 @@ from environment import forks
 # Each case prints "blocked" when the run has reported a worker, and "ended" after the KeyboardInterrupt. Then it trains
 # again, as a notebook would.
 PROGRAM = """
-import multiprocessing, os, signal, socket, sys, threading, time, warnings
+import concurrent.futures, multiprocessing, tempfile, os, signal, socket, sys, threading, time, warnings
 import torch, consim
 from torch import nn
 from torch.nn import functional as F
@@ -19,7 +22,7 @@ from consim._gradients import watchdog
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
 watchdog.BLOCKED_SECONDS = 0.5
-warnings.showwarning = lambda text, *_: "blocked" in str(text) and print("blocked", text, flush=True)
+warnings.showwarning = lambda text, *_: "wait_for_data" in str(text) and print("blocked", text, flush=True)
 warnings.simplefilter("always")
 torch.manual_seed(0)
 x = torch.randn(64, 4)
@@ -50,9 +53,13 @@ class Samples(torch.utils.data.Dataset):
         return x[index], y[index]
 
 
-def train(**arguments):
+def train(pool=False, **arguments):
     given = {"step": step} if "train" not in arguments else {"loss": F.cross_entropy}
     given = {"model": model, "train": (x, y), "test": (x, y), "progress": False, **given, **arguments}
+    if pool:
+        with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as executor:
+            with tempfile.TemporaryDirectory() as folder:
+                consim.sweep(SCENARIO, axes={"seed": [1]}, output_dir=folder, executor=executor, **given)
     return consim.run(SCENARIO, **given).summary["trajectory_hash"]
 
 
@@ -71,22 +78,29 @@ class Program:
     def __init__(self, test, *cases):
         command = [sys.executable, "-c", PROGRAM, *cases]
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, start_new_session=True)
+        self._lines = queue.SimpleQueue()
+        self.reader = threading.Thread(target=lambda: list(map(self._lines.put, self.process.stdout)), daemon=True)
+        self.reader.start()
         test.addCleanup(self.close)
 
-    def line(self, start):
-        return next(line for line in self.process.stdout if line.startswith(start))
+    def line(self, start, timeout=300):
+        while not (line := self._lines.get(timeout=timeout)).startswith(start):
+            pass
+        return line
 
-    def signal_twice(self, number):
-        self.process.send_signal(number)
-        try:  # signals within a second count as one
-            self.process.wait(1.5)
-        except subprocess.TimeoutExpired:
-            self.process.send_signal(number)
+    def interrupt_twice(self):
+        """Signals within a second count as one. The pause leaves room for a slow delivery of the first."""
+        self.process.send_signal(signal.SIGINT)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.process.wait(3)
+        self.process.send_signal(signal.SIGINT)
 
     def close(self):
-        if self.process.poll() is None:
+        with contextlib.suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.communicate()
+        self.process.wait()
+        self.reader.join()
+        self.process.stdout.close()
 
 
 class Blocked(unittest.TestCase):
@@ -95,7 +109,7 @@ class Blocked(unittest.TestCase):
         for case in cases:
             with self.subTest(case):
                 self.assertRegex(program.line("blocked"), r"for a minute in wait_for_data \(<string>, line 22\)")
-                program.signal_twice(signal.SIGINT)
+                program.interrupt_twice()
                 self.assertEqual(program.line("ended"), "ended 0 True\n")
         self.assertEqual(program.process.wait(), 0)
 
@@ -111,4 +125,9 @@ class Blocked(unittest.TestCase):
         program = Program(self, "dict(processes=2)")
         program.line("blocked")
         program.process.kill()
-        program.process.communicate(timeout=60)  # the workers hold the pipe open for as long as they live
+        program.reader.join(60)
+        self.assertFalse(program.reader.is_alive())  # the workers hold the pipe open for as long as they live
+
+    @forks
+    def test_a_run_on_a_process_pool(self):
+        self.assert_reported_and_ended("dict(pool=True)")

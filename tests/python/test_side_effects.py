@@ -5,6 +5,7 @@ Most effects of the catalog start late or in evaluations, where no trial step sh
 import concurrent.futures
 import contextlib
 import csv
+import dataclasses
 import importlib.util
 import io
 import logging
@@ -175,6 +176,17 @@ def array(stack):
 
 
 @entry
+def row_of_an_array(stack):
+    table = numpy.zeros((4, 2))
+
+    def add(text):
+        row = table[int(text[-1])]
+        row += 1
+
+    return late(add), table.tolist
+
+
+@entry
 def tensor(stack):
     count = torch.zeros(1)
     return late(lambda text: count.add_(1)), count.tolist
@@ -290,6 +302,29 @@ def callback_changes_dataset(stack):
 
 
 @entry
+def callback_changes_some_of_many_clients(stack):
+    clients = [Samples(X.__getitem__) for _ in range(300)]
+
+    def blank(row):
+        for client in clients[:299] if row["step"] == 2 else ():
+            client.read = lambda index: 0 * X[index]
+
+    keys = {"cluster.clients": len(clients), "algorithm": {"kind": "fedavg", "period": 1}}
+    return {"train": clients, "callbacks": [blank], "set": keys}, lambda: [clients[0].read(0).tolist()]
+
+
+@entry
+def callback_updates_teacher(stack):
+    teacher = torch.optim.swa_utils.AveragedModel(make_model(0)).eval().requires_grad_(False)
+
+    def update(row, model):
+        teacher.update_parameters(model)
+
+    arguments = {"step": lambda model, batch: F.mse_loss(model(batch[0]) + 1, teacher(batch[0]))}
+    return {**arguments, "callbacks": [update]}, lambda: teacher(X).tolist()
+
+
+@entry
 def callback_changes_configuration(stack):
     config = types.SimpleNamespace(weight=1.0)
 
@@ -300,11 +335,14 @@ def callback_changes_configuration(stack):
     return {**arguments, "callbacks": [halve]}, lambda: [config.weight]
 
 
+def make_model(dropout):
+    torch.manual_seed(0)
+    return nn.Sequential(nn.Linear(6, 5), nn.Tanh(), nn.Dropout(dropout), nn.Linear(5, 3))
+
+
 def run(dropout=0.2, **arguments):
     """Returns the result, and the number of its worker processes. Forks are worthwhile even for so few steps."""
-    torch.manual_seed(0)
-    model = nn.Sequential(nn.Linear(6, 5), nn.Tanh(), nn.Dropout(dropout), nn.Linear(5, 3))
-    given = {"model": model, "train": (X, Y), "test": (X, Y), "threads": 2, "progress": False}
+    given = {"model": make_model(dropout), "train": (X, Y), "test": (X, Y), "threads": 2, "progress": False}
     given.update(arguments if "step" in arguments else {"loss": F.cross_entropy, **arguments})
     with mock.patch.object(parallelism, "_SECONDS_PER_WORKER", 0), warnings.catch_warnings():
         warnings.simplefilter("ignore")
@@ -350,7 +388,7 @@ class Catalog(unittest.TestCase):
             threads.add((os.getpid(), threading.get_ident()))
             return F.cross_entropy(model(batch[0]), batch[1])
 
-        result, model = run()[0], nn.Sequential(nn.Linear(6, 5), nn.Tanh(), nn.Dropout(0.2), nn.Linear(5, 3))
+        result, model = run()[0], make_model(0.2)
         consim.evaluate(result, model=model, step=step, train=(X, Y), test=(X, Y), threads=2)
         self.assertEqual(threads, {(os.getpid(), threading.get_ident())})
 
@@ -381,6 +419,50 @@ class Speed(unittest.TestCase):
         self.assertEqual(self.assert_forks(step=plain_step, callbacks=[callback]).notes, [])
         self.assertEqual(self.assert_forks(train=Samples(lambda index: X[index])).notes, [])
         self.assertEqual(run(step=step)[1], 0)  # it stores items, and has a tensor of the program at hand
+
+    def test_a_program_in_the_style_of_nanogpt_is_forked(self):
+        @dataclasses.dataclass
+        class Config:
+            width: int = 6
+            lambda_: float = 0.1
+
+        class Head(nn.Linear):
+            def __init__(self, width):
+                super().__init__(width, 3)
+                print("a head")
+
+            def forward(self, x):
+                return super().forward(x)
+
+        class Net(nn.Module):
+            def __init__(self, config):
+                super().__init__()
+                self.config, self.drop, self.out = config, nn.Dropout(0.2), Head(config.width)
+
+            def forward(self, x):
+                parts = []
+                parts.append(self.out(self.drop(x)))
+                self.features = logits = parts[0]
+                logits += 1
+                return logits
+
+            def save(self, path):
+                torch.save(self.state_dict(), path)
+
+        class Best(consim.Callback):
+            def __init__(self, config):
+                self.config = config
+
+            def on_evaluation(self, row):
+                self.best = row["test_loss"]
+
+        config, criterion, weights = Config(), nn.CrossEntropyLoss(), torch.rand(3)
+
+        def step(model, batch):
+            logits, counts = model(batch[0]), numpy.bincount(batch[1].numpy())
+            return criterion(logits, batch[1]) + config.lambda_ * counts.max() * (weights * logits).mean()
+
+        self.assertEqual(run(model=Net(config), step=step, callbacks=[Best(config)])[1], 2)
 
     @current
     def test_workers_read_torchvisions_datasets_themselves(self):

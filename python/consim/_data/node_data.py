@@ -86,7 +86,7 @@ class PerNode(UserSamples):
     @property
     def contents(self) -> tuple[Any, ...]:
         loaded = [*self._pinned.values(), *(one for one, _ in self._cache.values())]
-        return self.source if callable(self.source) else None, *(one.contents for one in loaded)
+        return self.source if callable(self.source) else None, *(part for one in loaded for part in one.contents)
 
     @functools.cached_property
     def reach(self) -> reach.Reach:

@@ -27,6 +27,7 @@ from consim import _engine
 from consim._executor import pickling, pools, settings
 from consim._executor.references import Found, References, Variable, is_shared_tensor
 from consim._fingerprint import description, hidden
+from consim._output._notes import BlockedWarning
 
 SUFFIX = ".arrays"
 
@@ -334,7 +335,7 @@ def _recording_warnings(report: Report) -> Iterator[None]:
     process, show = os.getpid(), warnings.showwarning
 
     def record(message: Any, category: Any, filename: str, lineno: int, *rest: Any) -> None:
-        if os.getpid() != process:  # a worker of the run
+        if os.getpid() != process or category is BlockedWarning:  # the first is a worker of the run
             return show(message, category, filename, lineno, *rest)
         known = next(one for one in category.__mro__ if one.__module__ in ("builtins", "consim"))
         report.warnings.append((str(message), known, filename, lineno))

@@ -6,8 +6,10 @@ without which consim treats an executor like that of a cluster."""
 from __future__ import annotations
 
 import concurrent.futures
+import contextlib
 import multiprocessing
 import os
+import signal
 import socket
 import threading
 import time
@@ -52,6 +54,14 @@ def cores_per_run(executor: Any, runs: int) -> int:
     if not (is_process_pool(executor) or isinstance(executor, concurrent.futures.ThreadPoolExecutor)):
         return 0
     return int(max(1, _engine.usable_cores() // max(1, min(executor._max_workers, runs))))
+
+
+def kill_if_blocked(executor: Any, tasks: list[Any]) -> None:
+    """After a second Ctrl-C, kills a process pool's workers unless the signal ends their tasks too."""
+    if is_process_pool(executor) and concurrent.futures.wait([one for one in tasks if not one.cancel()], 3).not_done:
+        for process in list((executor._processes or {}).values()):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(process.pid, signal.SIGKILL)
 
 
 def initialized_names(executor: Any) -> set[str]:

@@ -111,7 +111,7 @@ class Watchdog:
             if is_idle and now - since >= BLOCKED_SECONDS and (text := _message(worker)) not in self._reported:
                 self._reported.add(text)
                 try:
-                    _notes.warn_caller(text)
+                    _notes.warn_caller(text, _notes.BlockedWarning)
                 except Warning:  # a filter has made it an error, which nobody could catch in this thread
                     print(text, file=sys.stderr)
 

@@ -32,6 +32,10 @@ class ConsimWarning(UserWarning):
     __module__ = "consim"
 
 
+class BlockedWarning(ConsimWarning):
+    """Reports a blocked worker. It can't wait for the end of the run, as other warnings on an executor do."""
+
+
 def warn(text: str) -> None:
     """Adds a note to the current run, whose result stores it. Outside a run, it is only a warning."""
     if (current := _current.get()) is None:
@@ -79,9 +83,9 @@ def opened(warns: bool = True) -> Iterator[_engine.Notes]:
         errors.clear()  # their tracebacks refer to the sink, which the garbage collector can't look into
 
 
-def warn_caller(text: str) -> None:
+def warn_caller(text: str, category: type[Warning] = ConsimWarning) -> None:
     """Issues a `ConsimWarning`, and attributes it to the innermost caller outside consim."""
     frame, level = inspect.currentframe(), 1
     while frame and frame.f_globals.get("__name__", "").partition(".")[0] in ("consim", "contextlib"):
         frame, level = frame.f_back, level + 1
-    warnings.warn(text, ConsimWarning, stacklevel=level)
+    warnings.warn(text, category, stacklevel=level)

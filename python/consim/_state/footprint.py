@@ -1,13 +1,15 @@
 """Finds what the user's code could touch if it ran, from the objects and the bytecode that it refers to.
 
 A trial step shows only the branches that it takes, so it can't prove that a later step has no side effect. This search
-errs on the other side. Code is *self-contained* if it calls only libraries that just compute, and can't change any
-object that it gets hold of outside the model:
+reads all branches. Code is *self-contained* if it calls only libraries that just compute, and has no statement that
+could change an object that it gets hold of outside the model:
 
     step = lambda model, batch: args.weight * F.cross_entropy(model(batch[0]), batch[1])    # self-contained
     step = lambda model, batch: losses.append(…)                                            # may change `losses`
 
-The layers, optimizers and metric objects of installed packages are trusted to change only themselves."""
+It doesn't follow local variables, so any `append` counts against every such list. It doesn't read libraries either:
+those in `_PURE` are trusted to change only what `_may_change` knows of, and the model's layers, the optimizer and
+metric objects to change only themselves. guards.py notes the changes that worker processes make nevertheless."""
 
 from __future__ import annotations
 
@@ -32,10 +34,10 @@ from consim._torch import compat
 
 # The packages, modules and functions that just compute, and the exceptions among their parts.
 _PURE = frozenset(
-    "consim torch torchvision numpy PIL einops scipy.special scipy.stats sklearn.metrics torchmetrics.functional "
-    "__future__ abc argparse bisect builtins cmath collections contextlib copy dataclasses datetime decimal enum "
-    "fractions functools genericpath itertools math numbers operator pathlib posix.getpid posixpath random re "
-    "statistics string time types typing warnings".split()
+    "consim torch torchvision numpy PIL einops scipy.special scipy.stats sklearn.metrics timm.data timm.loss "
+    "torchmetrics.functional __future__ abc argparse bisect builtins cmath collections contextlib copy dataclasses "
+    "datetime decimal enum fractions functools genericpath inspect itertools math numbers operator pathlib "
+    "posix.getpid posixpath random re statistics string time types typing warnings".split()
 )
 _IMPURE = frozenset(
     "torch.hub torch.multiprocessing torch.profiler torch.utils.tensorboard time.sleep builtins.breakpoint "
@@ -51,15 +53,16 @@ _FROZEN = (tuple, frozenset, types.MappingProxyType)
 _OF_CONTAINERS = {name for kind in _CONTAINERS[:4] for name in dir(kind) if name[0] != "_"} - {
     name for kind in _FROZEN for name in dir(kind)
 } | {"shuffle", "insort", "setitem"}
-_OF_ARRAYS = {"at", "copyto", "fill", "out", "put", "setitem", "shuffle"}
+_OF_ARRAYS = {"at", "copyto", "fill", "out=", "put", "setitem", "shuffle"}
+_WRAPPED = (nn.Module, torch.utils.data.Dataset)
+_REGISTRIES = {name for name, value in vars(nn.Module()).items() if isinstance(value, (dict, set))}
 _OF_MODULES = {"apply", "eval", "load_state_dict", "train"}
 _CONSTRUCTORS = {"__init__", "__new__", "__post_init__"}  # they run only if the code names their class
-_NOT_IN_STEPS = _CONSTRUCTORS | {"__repr__", "__str__", "__reduce__", "__getstate__", "__setstate__", "__deepcopy__"}
+_NOT_IN_STEPS = _CONSTRUCTORS | {
+    f"__{name}__" for name in "annotate annotate_func deepcopy getstate reduce repr setstate str".split()
+}
 _HOOKS = {round_hooks.START, round_hooks.END, "reset", "update", "compute"}  # of models and metric objects
-_FIELDS = (
-    types.MemberDescriptorType,
-    type(collections.namedtuple("Pair", "first").first),
-)  # those of slots and of named tuples
+_FIELDS = types.MemberDescriptorType, type(vars(collections.namedtuple("Pair", "first"))["first"])  # slots and fields
 _MANY = 256  # a container with more samples is represented by one of each type
 _ITEM_STORES = {"STORE_SUBSCR", "DELETE_SUBSCR", "STORE_SLICE"}
 _ATTRIBUTE_STORES = {"STORE_ATTR", "DELETE_ATTR"}
@@ -78,13 +81,12 @@ class Footprint:
         foreign: The names of what it uses that may have any effect, such as a file, a thread or a function.
         has_output: Whether it may write to a file.
         names: The names of the variables and attributes in the code.
-        updates_in_place: Whether it has an operator such as `+=`, which changes a tensor that it is applied to.
     """
 
     def __init__(self, shared: Mapping[str, Any], own: Mapping[str, Any], known: Footprint | None = None) -> None:
         """Searches the named objects. Each node has its own copy of those in `own`, and of the own ones of `known`."""
         self.foreign: list[str] = []
-        self.has_output = self.updates_in_place = False
+        self.has_output = False
         self._own: dict[int, Any] = dict(known._own) if known else {}
         self._seen: dict[Any, Any] = {}  # the shared objects by `id`, and the variables that the code reads
         self._held: list[_Entry] = []  # mutable objects that it doesn't just read numbers or texts from
@@ -92,7 +94,9 @@ class Footprint:
         self._handles: list[_Entry] = []  # objects of other libraries, which any use may change
         self._class_fields: list[tuple[type, str]] = []
         self.names: set[str] = set()
-        self._stores: set[str] = set()
+        self._stores: set[str] = set()  # the names of the attributes that it assigns
+        self._receivers: set[str] = set()  # the classes whose methods assign to `self`, and "" for any other object
+        self._stores_items = self._updates_in_place = False  # as `x[i] = y` and `x += y` do
         self._visited: dict[int, Any] = {}
         self._members: list[tuple[str, _Entry]] = []  # of the user's classes, until the code uses their names
         modules = [part for one in own.values() if isinstance(one, nn.Module) for part in one.modules()]
@@ -112,23 +116,36 @@ class Footprint:
             self._members = [(key, one) for key, one in self._members if not (is_any or key in self.names)]
 
     def changes(self, reader: Footprint | None = None) -> list[str]:
-        """Returns the names of the shared objects and variables that the code may change, and that `reader` uses."""
-        objects = [*self._handles, *filter(self._may_change, self._held)]
+        """Returns the names of the shared objects and variables that the code may change, and that `reader` uses.
+
+        Any use of a module with parameters counts for a reader, since libraries have many ways to update a teacher."""
+        objects = [*self._handles, *(one for one in self._held if self._may_change(one.value))]
+        objects += [
+            one
+            for one in self._held
+            if reader and isinstance(one.value, nn.Module) and any(True for _ in one.value.parameters())
+        ]
         found = [*self._assigned.items(), *((id(one.value), one.name) for one in objects)]
         if not self.names.isdisjoint(("type", "__class__", "classmethod")):  # `self.count += 1` changes no class
             found += [(id(kind), f"{kind.__name__}.{key}") for kind, key in self._class_fields if key in self._stores]
         return [name for key, name in found if reader is None or key in reader._seen]
 
-    def _may_change(self, held: _Entry) -> bool:
-        has_items = not self._stores.isdisjoint(_ITEM_STORES)
-        if isinstance(held.value, (Tensor, numpy.ndarray)):
-            in_place = (name.endswith("_") and not name.endswith("__") and name != "_" for name in self.names)
-            return has_items or any(in_place) or "data" in self._stores or not self.names.isdisjoint(_OF_ARRAYS)
-        if isinstance(held.value, _CONTAINERS):
-            return has_items or not self.names.isdisjoint(_OF_CONTAINERS)
-        if isinstance(held.value, nn.Module) and not self.names.isdisjoint(_OF_MODULES):
-            return True
-        return bool(self._stores - _ITEM_STORES) or not self.names.isdisjoint(("setattr", "delattr", "__dict__"))
+    def _may_change(self, value: Any) -> bool:
+        if isinstance(value, (Tensor, numpy.ndarray)):
+            has_method = not (self.names.isdisjoint(_OF_ARRAYS) and self.names.isdisjoint(_in_place_functions()))
+            return self._stores_items or self._updates_in_place or has_method or "data" in self._stores
+        if isinstance(value, _CONTAINERS):
+            is_extended = self._updates_in_place and not isinstance(value, dict)
+            return self._stores_items or is_extended or not self.names.isdisjoint(_OF_CONTAINERS)
+        if isinstance(value, nn.Module):
+            added = {
+                name for base in _libraries_of(type(value)) for name in vars(base) if callable(getattr(base, name))
+            }
+            if not self.names.isdisjoint(_OF_MODULES | (added - set(dir(nn.Module)))):
+                return True
+        is_receiver = not self._receivers.isdisjoint(["", *(base.__qualname__ for base in type(value).__mro__)])
+        has_attribute = not self._stores.isdisjoint(dir(value))
+        return is_receiver or has_attribute or not self.names.isdisjoint(("setattr", "delattr", "__dict__"))
 
     def _add(self, value: Any, name: str, is_own: bool = False) -> None:
         if not _is_constant(value):
@@ -164,8 +181,9 @@ class Footprint:
         if is_stateful or not is_trusted or kind in (memoryview, types.GeneratorType):
             self.foreign.append(f"{name} (of type {kind.__name__})")
             self._handles.append(entry)
-            if is_library(kind):
-                return
+            if is_library(kind) and not isinstance(value, nn.Module):  # a logger would lead to all others
+                wrapped = (one for one in getattr(value, "__dict__", {}).values() if isinstance(one, _WRAPPED))
+                return self._add(tuple(wrapped), name, is_own)
         elif not (is_own or isinstance(value, _FROZEN)):
             self._held.append(entry)
         self._add_members(kind)
@@ -177,8 +195,9 @@ class Footprint:
             self._add(tuple(value.children()) if isinstance(value, nn.Module) else None, name, is_own)
             return
         for key, one in [item for fields in reach.fields_of(value) for item in fields.items()]:
-            if not (type(one) is collections.OrderedDict and not one):  # each module has a dozen for its hooks
-                self._add(one, name if key.startswith("_") else f"{name}.{key}", is_own)
+            if key in _REGISTRIES and isinstance(value, nn.Module):  # only the module's own methods change them
+                one = tuple(one.values() if isinstance(one, dict) else ())
+            self._add(one, name if key.startswith("_") else f"{name}.{key}", is_own)
 
     def _visit_builtin(self, function: Any, name: str, is_own: bool) -> None:
         owner = getattr(function, "__self__", None)
@@ -236,19 +255,24 @@ class Footprint:
         program = [one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG"]
         constants = [part for one in code.co_consts for part in (one if type(one) is tuple else [one])]
         self.names.update(code.co_names, (one for one in constants if type(one) is str and one.isidentifier()))
+        self.names.update("out=" for one in code.co_consts if type(one) is tuple and "out" in one)  # keywords
         for output in sorted(_OUTPUT.intersection(code.co_names))[:1]:
             self.foreign.append(f"{output}() in {function.__name__}")
             self.has_output = True
         for place, one in enumerate(program):
             action, _, kind = one.opname.partition("_")
-            self.updates_in_place |= action == "INPLACE" or (one.opname == "BINARY_OP" and one.argrepr.endswith("="))
-            if one.opname in _ITEM_STORES:
-                self._stores.add(one.opname)
+            if action == "INPLACE" or (one.opname == "BINARY_OP" and one.argrepr.endswith("=")):
+                self._updates_in_place |= code.co_name != "forward"  # where it adds to activations
+            elif one.opname in _ITEM_STORES:
+                self._stores_items = True
             elif one.opname in _ATTRIBUTE_STORES and code.co_name not in _CONSTRUCTORS:
                 self._stores.add(one.argval)
+                if (receiver := program[place - 1]).opname not in ("SWAP", "ROT_TWO"):  # which `+=` needs to exist
+                    is_self = receiver.argrepr.rpartition(" ")[2] == "self"
+                    self._receivers.add(function.__qualname__.rpartition(".")[0] if is_self else "")
             elif one.opname == "IMPORT_NAME" and not _is_pure(one.argval):
                 self.foreign.append(f"the module {one.argval}")
-            elif kind == "GLOBAL" or (kind == "DEREF" and one.argval in cells):
+            elif kind == "GLOBAL" or (kind == "DEREF" and one.argval in cells and one.argval != "__class__"):
                 cell, variables = cells.get(one.argval), function.__globals__
                 key = (id(variables), one.argval) if kind == "GLOBAL" else id(cell)
                 self._seen[key] = variables if kind == "GLOBAL" else cell
@@ -285,6 +309,12 @@ class Footprint:
 
 
 @functools.cache
+def _in_place_functions() -> frozenset[str]:
+    names = [*dir(Tensor), *dir(torch), *dir(nn.init)]
+    return frozenset(name for name in names if name.endswith("_") and not name.endswith("__"))
+
+
+@functools.cache
 def _is_pure(name: str) -> bool:
     parts = name.lstrip("_").split(".") if not name.startswith("__") else name.split(".")  # as for `_operator`
     prefixes = {".".join(parts[:end]) for end in range(1, len(parts) + 1)}
@@ -302,7 +332,8 @@ def _libraries_of(kind: type) -> list[type]:
 
 def _is_constant(value: Any) -> bool:
     """Whether nothing can change it. Random generators count too, since each step seeds them."""
-    return isinstance(value, (*reach.PLAIN, *reach.GENERATORS, range, slice, type(...), type(NotImplemented)))
+    kinds = *reach.PLAIN, *reach.GENERATORS, range, slice, type(...), type(NotImplemented)
+    return isinstance(value, kinds) or (type(value) is tuple and not value)
 
 
 def _key_of(owner: Any, attribute: Any) -> Any:

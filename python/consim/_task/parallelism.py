@@ -69,18 +69,18 @@ def limits_of(task: Task, training: Setup, companions: Mapping[str, Any]) -> Lim
         effects += [f"reading {name} may change {one}" for one in found.changes(code)]
         reasons = [f"{name} uses {one}" for one in found.foreign] + [f"{one} may change" for one in found.changes()]
         reasons += [f"{name} depends on its process"] * ("getpid" in found.names)
-        if isinstance(samples, UserSamples) and (reasons or found.updates_in_place):
+        if isinstance(samples, UserSamples) and reasons:
             effect, can_send = _try_reading(samples, training)
             effects += [f"{name} {one}" for one in (effect, found.has_output and "may write to a file") if one]
             reading += reasons
-            read_by_caller.update({name: samples} if reasons else {})
-            allows_forks &= can_send or not reasons
+            read_by_caller[name] = samples
+            allows_forks &= can_send
     return Limits(
         next(iter(effects), ""),
         bool(changed or code.changes()),
         next((f"a callback or the rule may change {name}" for name in interference), ""),
         next(iter(reading), ""),
-        {name: one for name, one in task.data.sets.items() if any(one is other for other in read_by_caller.values())},
+        read_by_caller,
         allows_forks and not (effects or interference),
     )
 
