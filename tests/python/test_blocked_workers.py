@@ -48,7 +48,7 @@ class Samples(torch.utils.data.Dataset):
         return len(x)
 
     def __getitem__(self, index):
-        if next(reads) > 40:
+        if next(reads) > 60:
             wait_for_data()
         return x[index], y[index]
 

@@ -193,6 +193,20 @@ def tensor(stack):
 
 
 @entry
+def output_of_a_ufunc(stack):
+    count = numpy.zeros(1)
+    return late(lambda text: numpy.add(count, 1, count)), count.tolist
+
+
+@entry
+def statistics_of_a_frozen_backbone(stack):
+    norm = nn.BatchNorm1d(6, affine=False)
+    return {
+        "step": lambda model, batch: F.cross_entropy(model(norm(batch[0])), batch[1])
+    }, lambda: norm.running_mean.tolist()
+
+
+@entry
 def meter(stack):
     class Meter(nn.Module):
         def __init__(self):
@@ -288,6 +302,12 @@ def dataset_that_changes_its_tensor(stack):
         return sample
 
     return {"train": Samples(read)}, data.tolist
+
+
+@entry
+def dataset_with_in_place_transform(stack):
+    data, erase = X.clone(), nn.Dropout(0.1, inplace=True)
+    return {"train": Samples(lambda index: erase(data[index]))}, data.tolist
 
 
 @entry
@@ -528,8 +548,8 @@ class Speed(unittest.TestCase):
 
     def test_chosen_workers_have_a_note_on_what_they_lose(self):
         for name, processes_, text in (
-            ("step_socket", 2, "uses theirs .* each worker process has its own copy"),
-            ("metric", 2, "may change confusion, but each worker process"),
+            ("step_socket", 2, "uses theirs .* changes in worker processes are lost"),
+            ("metric", 2, "may change confusion; changes in worker processes"),
             ("callback_changes_dataset", 2, "may change data, which parallel workers don't see"),
             ("callback_changes_dataset", False, "may change data, which parallel workers don't see"),
         ):

@@ -86,6 +86,6 @@ def opened(warns: bool = True) -> Iterator[_engine.Notes]:
 def warn_caller(text: str, category: type[Warning] = ConsimWarning) -> None:
     """Issues a `ConsimWarning`, and attributes it to the innermost caller outside consim."""
     frame, level = inspect.currentframe(), 1
-    while frame and frame.f_globals.get("__name__", "").partition(".")[0] in ("consim", "contextlib"):
+    while frame and frame.f_globals.get("__name__", "").partition(".")[0] in ("consim", "contextlib", "threading"):
         frame, level = frame.f_back, level + 1
     warnings.warn(text, category, stacklevel=level)

@@ -54,6 +54,7 @@ _OF_CONTAINERS = {name for kind in _CONTAINERS[:4] for name in dir(kind) if name
     name for kind in _FROZEN for name in dir(kind)
 } | {"shuffle", "insort", "setitem"}
 _OF_ARRAYS = {"at", "copyto", "fill", "out=", "put", "setitem", "shuffle"}
+_UFUNCS = {name for name, value in vars(numpy).items() if isinstance(value, numpy.ufunc)}
 _WRAPPED = (nn.Module, torch.utils.data.Dataset)
 _REGISTRIES = {name for name, value in vars(nn.Module()).items() if isinstance(value, (dict, set))}
 _OF_MODULES = {"apply", "eval", "load_state_dict", "train"}
@@ -130,7 +131,13 @@ class Footprint:
             found += [(id(kind), f"{kind.__name__}.{key}") for kind, key in self._class_fields if key in self._stores]
         return [name for key, name in found if reader is None or key in reader._seen]
 
+    def tensors(self) -> list[tuple[str, Tensor]]:
+        """Returns the shared tensors that the code gets hold of, by name."""
+        return [(one.name, one.value) for one in self._held if isinstance(one.value, Tensor)]
+
     def _may_change(self, value: Any) -> bool:
+        if isinstance(value, numpy.ndarray) and not self.names.isdisjoint(_UFUNCS):  # whose last argument is `out`
+            return value.flags.writeable
         if isinstance(value, (Tensor, numpy.ndarray)):
             has_method = not (self.names.isdisjoint(_OF_ARRAYS) and self.names.isdisjoint(_in_place_functions()))
             return self._stores_items or self._updates_in_place or has_method or "data" in self._stores

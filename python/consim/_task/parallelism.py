@@ -25,12 +25,13 @@ from consim._loss.custom_metrics import accumulates
 from consim._state import reach
 from consim._state.footprint import Footprint
 from consim._state.replicas import Replicas, lock_of
-from consim._state.snapshot import Containers
+from consim._state.snapshot import Containers, is_dense
 from consim._task.task import Task
 from consim._torch import compat, torch_state
 from consim._torch.nested import as_containers, tensors_in
 
 _SECONDS_PER_WORKER = 1.0  # of computation; a fork and its first step take about a tenth of that
+_WATCHED_SIZE = 1 << 18  # larger tensors are weights or data
 
 
 @dataclasses.dataclass(frozen=True)
@@ -49,17 +50,32 @@ class Limits:
         return self.side_effect or self.interference
 
 
-def limits_of(task: Task, training: Setup, companions: Mapping[str, Any]) -> Limits:
-    """Examines a custom model after its trial steps. `companions` are the callbacks and the rule."""
-    guards = training.replicas.guards
-    own = {"model": task.model, "the loss": reach.loss_module(task.loss)}
-    own.update({f"the metric {name}": one for name, one in task.metrics.items() if accumulates(one)})
-    shared = {task.objective.argument: task.loss, "optimizer": task.optimizer and task.optimizer.optimizer}
-    with lock_of(task.model):
-        code = Footprint({**shared, **task.metrics, "a global hook": compat.global_hooks()}, own)
-        data = {name: Footprint({name: one.contents}, {}, code) for name, one in task.data.sets.items()}
-        others = Footprint(companions, {}, code)
-    changed = [*sum(guards.shared_changes(), []), *(one.name for one in guards.of_optimizer.changes())]
+class Examination:
+    """Examines a custom model. Create it before the first trial step, and call `limits` after the last."""
+
+    def __init__(self, task: Task) -> None:
+        own = {"model": task.model, "the loss": reach.loss_module(task.loss)}
+        own.update({f"the metric {name}": one for name, one in task.metrics.items() if accumulates(one)})
+        shared = {task.objective.argument: task.loss, "optimizer": task.optimizer and task.optimizer.optimizer}
+        with lock_of(task.model):
+            self._code = Footprint({**shared, **task.metrics, "a global hook": compat.global_hooks()}, own)
+        self._task, self._before = task, self._hashes()
+
+    def _hashes(self) -> list[tuple[str, int]]:
+        """Libraries write to tensors without a trace in the user's code, as batch norm does to its statistics."""
+        tensors = ((name, one) for name, one in self._code.tensors() if one.device.type == "cpu" and is_dense(one))
+        return [(name, hash(bytes(bytes_of(one)))) for name, one in tensors if one.numel() <= _WATCHED_SIZE]
+
+    def limits(self, training: Setup, companions: Mapping[str, Any]) -> Limits:
+        """`companions` are the callbacks and the rule."""
+        guards = training.replicas.guards
+        changed = [*sum(guards.shared_changes(), []), *(one.name for one in guards.of_optimizer.changes())]
+        changed += [now[0] for before, now in zip(self._before, self._hashes()) if before != now]
+        return _limits(self._task, training, self._code, changed, Footprint(companions, {}, self._code))
+
+
+def _limits(task: Task, training: Setup, code: Footprint, changed: list[str], others: Footprint) -> Limits:
+    data = {name: Footprint({name: one.contents}, {}, code) for name, one in task.data.sets.items()}
     effects = [f"a step changes {name}" for name in changed] + [f"a step uses {name}" for name in code.foreign]
     effects += [f"a step may change {name}" for name in code.changes()]
     interference = [name for reader in (code, *data.values()) for name in others.changes(reader)]
@@ -69,12 +85,12 @@ def limits_of(task: Task, training: Setup, companions: Mapping[str, Any]) -> Lim
         effects += [f"reading {name} may change {one}" for one in found.changes(code)]
         reasons = [f"{name} uses {one}" for one in found.foreign] + [f"{one} may change" for one in found.changes()]
         reasons += [f"{name} depends on its process"] * ("getpid" in found.names)
-        if isinstance(samples, UserSamples) and reasons:
+        if isinstance(samples, UserSamples):
             effect, can_send = _try_reading(samples, training)
             effects += [f"{name} {one}" for one in (effect, found.has_output and "may write to a file") if one]
             reading += reasons
-            read_by_caller[name] = samples
-            allows_forks &= can_send
+            read_by_caller.update({name: samples} if reasons else {})
+            allows_forks &= can_send or not reasons
     return Limits(
         next(iter(effects), ""),
         bool(changed or code.changes()),
@@ -86,19 +102,20 @@ def limits_of(task: Task, training: Setup, companions: Mapping[str, Any]) -> Lim
 
 
 def _try_reading(samples: UserSamples, training: Setup) -> tuple[str, bool]:
-    """Reads a sample twice. Returns what requires a single worker, if anything, and whether batches can be pickled."""
+    """Reads some samples repeatedly. Returns what requires a single worker, or "", and whether they can be pickled."""
 
-    def read() -> Any:
-        with training.precision.step(), torch_state.seeded(1, generators=training.shared_generators):
-            return samples.batch(torch.zeros(1, dtype=torch.int64, device="cpu"))
+    def read(seed: int) -> list[Any]:
+        with training.precision.step(), torch_state.seeded(seed, generators=training.shared_generators):
+            return [samples.batch(index) for index in torch.arange(min(len(samples), 8), device="cpu").split(1)]
 
-    def contents(batch: Any) -> list[bytes]:
-        return [bytes(bytes_of(one)) for one in tensors_in(as_containers(batch))]
+    def contents(batches: list[Any]) -> list[bytes]:
+        return [bytes(bytes_of(one)) for one in tensors_in(as_containers(batches))]
 
     try:
         with samples.unopened():
-            first, before = contents(read()), Containers(samples.reach.containers)  # a cache is now filled
-            second = training.watchdog.delegate().call(read)
+            first, before = contents(read(1)), Containers(samples.reach.containers)  # a cache is now filled
+            training.watchdog.delegate().call(lambda: read(2))  # an in-place transform now changes other pixels
+            second = read(1)
             changed = [one.name for one in before.changes()]
     except Exception as error:  # the run reports it if the calling thread gets it too
         return f"raises {type(error).__name__} in another thread", False
@@ -161,5 +178,5 @@ def note_on_choice(limits: Limits, in_processes: bool) -> str:
             f"{limits.interference}, which parallel workers don't see in time; threads=1 without processes avoids that"
         )
     if in_processes and limits.is_certain:
-        return f"{limits.side_effect}, but each worker process has its own copy; without processes=, nothing is lost"
+        return f"{limits.side_effect}; changes in worker processes are lost, so remove processes= to keep them"
     return ""

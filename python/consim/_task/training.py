@@ -87,6 +87,7 @@ class Runner:
         self.evaluated: list[Rows] | None = None  # a list receives the averaged model of each evaluation
         self.is_parallel = False
         self.pools: weakref.WeakSet[processes.Pool] = weakref.WeakSet()
+        self.examination: parallelism.Examination | None = None  # None for a built-in model
         self._watchdog: Watchdog | None = None
         self._cleanup = contextlib.ExitStack()
 
@@ -380,6 +381,8 @@ class Training:
             return Plan(False, None, False)
         if runner.plan and not self.optimizer:
             return runner.plan
+        if not (runner.is_built_in or runner.examination):
+            runner.examination = parallelism.Examination(runner.task)
         self.uses_kernels = options.allows_kernels and self._suits_kernels()
         size = 2 if runner.is_built_in else settings.batch_size  # enough for batch norm
         batch = trial.read_batch(self, min(size, len(self.batches.train)))
@@ -395,7 +398,7 @@ class Training:
         batching = None
         if options.allows_kernels and (self._holds_rows or suits_cpu):
             batching = choice.find_batching(self, settings.batch_size, settings.nodes, self._holds_rows)
-        limits = parallelism.Limits() if runner.is_built_in else parallelism.limits_of(task, self, options.companions)
+        limits = runner.examination.limits(self, options.companions) if runner.examination else parallelism.Limits()
         may_fork = options.in_processes is None and self._workers > 1 and not self._holds_rows and limits.allows_forks
         wants_processes = options.in_processes or (may_fork and parallelism.take_turns(self.replicas))
         in_processes = wants_processes and processes.can_train_in_forks()
