@@ -21,7 +21,9 @@ Source = Union[Result, str, os.PathLike[str]]
 def path_of(result: Source, argument: str = "result") -> str:
     if not isinstance(result, (Result, str, os.PathLike)):
         raise _engine.InputError(f"{argument}: found {type(result).__name__}; expected a consim.Result or a path")
-    return os.fspath(result._file if isinstance(result, Result) else result)
+    if isinstance(result, Result):  # messages show its path as given, unless the working directory has changed
+        return os.fspath(result.path if result.path.absolute() == result._file else result._file)
+    return os.fspath(result)
 
 
 def paths_of(results: Source | Iterable[Source]) -> list[str]:

@@ -506,8 +506,9 @@ class Declarations(unittest.TestCase):
 
         settings = {"weight": 1.0}
         self.assertEqual((run(step=step, callbacks=[anneal]).steps.train_loss > 0).sum(), 4)
+        self.assertEqual((run(step=step, callbacks=[anneal], threads=2).steps.train_loss > 0).sum(), 4)
         with self.assertRaisesRegex(consim.InputError, "changes settings.weight"):
-            run(step=step, callbacks=[anneal], threads=2)
+            run(step=step, callbacks=[anneal], threads=2, processes=False)
 
 
 if __name__ == "__main__":

@@ -48,7 +48,8 @@ _PUBLIC_MODULES = re.compile(r"(builtins|abc|typing|consim|torch\.(nn|ao|jit|fx)
 _DEVICE = re.compile(r"(cpu|cuda|mps|xpu)(:\d+)?")
 
 
-class Description(NamedTuple):
+@dataclasses.dataclass(frozen=True)
+class Description:
     code: Signal
     values: Signal
     paths: Signal
@@ -57,7 +58,7 @@ class Description(NamedTuple):
     unread: list[tuple[str, Any]]  # the other simple fields of its dicts and plain objects, with their values
     libraries: set[str]  # the names of the library modules whose code it can run
     has_registries: bool  # whether constructors write variables that no other code names, such as a counter
-    walk: Walk  # it keeps the described objects alive
+    walk: Walk = dataclasses.field(compare=False)  # it keeps the described objects alive
     is_data: bool = False  # whether the value is a dataset, whose files count by the samples that they give
 
 

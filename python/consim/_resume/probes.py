@@ -85,7 +85,8 @@ def structure(task: Task) -> tuple[dict[str, Signal], list[Description]]:
         signals["arguments"] = Signal(short_hash(sys.argv[1:]))  # the parsed values may be out of reach, in a cache
     if unregistered:
         signals["model:without_registries"] = unregistered.values
-    return signals, [one._replace(is_data=name in ("train", "test", "local_test")) for name, one in parts.items()]
+    data = "train", "test", "local_test"
+    return signals, [dataclasses.replace(one, is_data=name in data) for name, one in parts.items()]
 
 
 def _read_through_model(parts: dict[str, Description]) -> Signal:

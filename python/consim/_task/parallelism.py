@@ -102,11 +102,11 @@ def _limits(task: Task, training: Setup, code: Footprint, changed: list[str], ot
 
 
 def _try_reading(samples: UserSamples, training: Setup) -> tuple[str, bool]:
-    """Reads some samples repeatedly. Returns what requires a single worker, or "", and whether they can be pickled."""
+    """Reads one sample repeatedly. Returns what requires a single worker, or "", and whether it can be pickled."""
 
     def read(seed: int) -> list[Any]:
         with training.precision.step(), torch_state.seeded(seed, generators=training.shared_generators):
-            return [samples.batch(index) for index in torch.arange(min(len(samples), 8), device="cpu").split(1)]
+            return [samples.batch(torch.zeros(1, dtype=torch.int64, device="cpu")) for _ in range(4)]
 
     def contents(batches: list[Any]) -> list[bytes]:
         return [bytes(bytes_of(one)) for one in tensors_in(as_containers(batches))]

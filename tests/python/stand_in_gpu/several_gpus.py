@@ -95,7 +95,8 @@ def the_gpu_is_current_in_all_user_code():
     work.update(optimizer=lambda model: Optimizer(model.parameters(), 0.1), callbacks=[lambda _: look("callback")])
     for backend in ("host", "device"):
         SEEN.clear()
-        result = consim.run(RING, **work, device="cuda:2", backend=backend, threads=3, set={"run.steps": 6})
+        workers = {"threads": 3, "processes": False}
+        result = consim.run(RING, **work, **workers, device="cuda:2", backend=backend, set={"run.steps": 6})
         assert devices_of([result]) == ["cuda:2"] and torch.cuda.current_device() == 0 and contexts() == [2]
         assert len(SEEN) == 8 and {gpu for seen in SEEN.values() for _, gpu in seen} == {2}, SEEN
         assert len({thread for thread, _ in SEEN["forward"]}) > 1 or backend == "device"
