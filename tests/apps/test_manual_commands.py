@@ -68,6 +68,7 @@ ELSEWHERE = {
     "consim benchmark --device cuda": "tests/python/test_backend.py",  # on the simulated device
     "python3 scenarios/reproductions/*": "tests/python/test_reproductions.py",
     "sbatch job.sh": "tests/apps/test_slurm.py",
+    "python -W error::consim.ConsimWarning": "tests/python/test_guest.py",
 }
 NOT_RUN = {
     "needs the internet": ("consim data fetch *", "wandb sync *"),
