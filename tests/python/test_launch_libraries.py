@@ -39,6 +39,7 @@ def environment_with(group):
     if not (marker := folder / "installed").exists() or marker.read_text() != PACKAGES[group]:
         shutil.rmtree(folder, ignore_errors=True)
         pip = ["/usr/bin/python3", "-m", "pip", "install", "--quiet", "--no-deps", "--no-compile"]
+        pip.append("--use-pep517")  # DeepSpeed has no wheel, and the system may have no setuptools
         subprocess.run([*pip, "--target", folder, *PACKAGES[group].split()], check=True)
         marker.write_text(PACKAGES[group])
     path = os.pathsep.join([*sys.path, str(folder)])

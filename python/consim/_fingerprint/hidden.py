@@ -74,7 +74,8 @@ def are_alike(one: Any, other: Any) -> bool:
     first_hidden, second_hidden = signals([first]), signals([second])
     if first_hidden.keys() != second_hidden.keys() or repr(first.unread) != repr(second.unread):
         return False
-    pairs = [*zip(first[:3], second[:3]), *((signal, second_hidden[key]) for key, signal in first_hidden.items())]
+    pairs = [(first.code, second.code), (first.values, second.values), (first.paths, second.paths)]
+    pairs += [(signal, second_hidden[key]) for key, signal in first_hidden.items()]
     return type(one) is type(other) and all(a != UNSEEN and a.matches(b) for a, b in pairs)
 
 
