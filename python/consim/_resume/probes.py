@@ -85,8 +85,8 @@ def structure(task: Task) -> tuple[dict[str, Signal], list[Description]]:
         signals["arguments"] = Signal(short_hash(sys.argv[1:]))  # the parsed values may be out of reach, in a cache
     if unregistered:
         signals["model:without_registries"] = unregistered.values
-    data = "train", "test", "local_test"
-    return signals, [dataclasses.replace(one, is_data=name in data) for name, one in parts.items()]
+    sets = "train", "test", "local_test"
+    return signals, [dataclasses.replace(one, is_data=name in sets) for name, one in parts.items()]
 
 
 def _read_through_model(parts: dict[str, Description]) -> Signal:
