@@ -29,8 +29,8 @@ inline double rounded(double value, int digits) {
 class CLocale {
  public:
   CLocale() {
-    static const locale_t c_locale = newlocale(LC_ALL_MASK, "C", nullptr);
-    before_ = uselocale(c_locale);
+    static const locale_t kLocale = newlocale(LC_ALL_MASK, "C", nullptr);
+    before_ = uselocale(kLocale);
   }
   CLocale(const CLocale&) = delete;
   CLocale& operator=(const CLocale&) = delete;
