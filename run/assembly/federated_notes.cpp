@@ -9,6 +9,7 @@
 #include "run/assembly/federated.h"
 #include "run/assembly/private_state.h"
 #include "sim/algorithms/list.h"
+#include "sim/learning/learner/custom_optimizer.h"
 
 namespace consim::run {
 

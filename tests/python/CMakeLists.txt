@@ -11,8 +11,8 @@ foreach(file IN LISTS files)
   consim_add_pytest(python_${name} ${file} PYTHON "${consim_test_python}" ${common} ENVIRONMENT "${path}" LABELS package)
   set_tests_properties(python_${name} PROPERTIES TIMEOUT ${timeout})
 
-  # The second tier repeats the file with Debian's PyTorch.
-  if(CONSIM_TEST_PYTHON)
+  # The second tier repeats the file with Debian's PyTorch, which is too old to launch scripts.
+  if(CONSIM_TEST_PYTHON AND NOT name MATCHES "^launch")
     set(tools "")
     if(name STREQUAL other_tools)  # `./dev test-all` installs what this test needs. The others don't see it.
       set(tools ":${PROJECT_SOURCE_DIR}/build/python-tools/lib/python${Python_VERSION_MAJOR}.${Python_VERSION_MINOR}/site-packages")

@@ -21,7 +21,6 @@ from matplotlib.figure import Figure
 
 import consim
 from consim._output import metric_names
-from consim.launcher._coordinator.table import Table
 
 NAMES = ["val/loss", "acc", "acc@1", "mAP@[.5:.95]", "norm/transformer.h.0.attn.c_attn.weight.grad", "mean"]
 NAMES += ['</script>, "β" $x_$', "test/loss", "gradient_norm"]
@@ -151,6 +150,8 @@ class Logged(unittest.TestCase):
         self.assertEqual(list(done.table("val/err@1")["val/err@1"]), [0])
 
     def test_the_work_of_logging_is_linear_in_the_calls(self):
+        from consim.launcher._coordinator.table import Table
+
         def executed_lines(calls):
             table, lines, before = Table(mock.Mock(), 2), [], sys.gettrace()
 
