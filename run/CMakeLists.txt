@@ -16,7 +16,7 @@ consim_add_module(run
   INTERNAL
     inputs/scenario_source.h inputs/stored_run.h
     assembly/client_results.h assembly/client_rounds.h assembly/ordered_tests.h assembly/private_state.h
-    assembly/tied_names.h
+    assembly/overlap.h assembly/tied_names.h
     resume/numerics_text.h
     notes/checked_range.h notes/idle_values.h notes/note_sink.h notes/run_notes.h
     host_clock.h row_outputs.h stored_model.h
@@ -25,7 +25,7 @@ consim_add_module(run
     inputs/scenario_source.cpp inputs/stored_run.cpp
     assembly/assemble.cpp assembly/client_results.cpp assembly/client_rounds.cpp assembly/federated.cpp
     assembly/federated_notes.cpp assembly/limits.cpp assembly/machine.cpp
-    assembly/membership.cpp assembly/memory_budget.cpp assembly/methods.cpp assembly/network.cpp
+    assembly/membership.cpp assembly/memory_budget.cpp assembly/methods.cpp assembly/network.cpp assembly/overlap.cpp
     assembly/ordered_tests.cpp assembly/phases.cpp assembly/private_state.cpp assembly/tied_names.cpp
     resume/branches.cpp resume/checkpoints.cpp resume/extension.cpp resume/numerics.cpp
     notes/fabric_notes.cpp notes/method_notes.cpp notes/notes.cpp notes/ring_note.cpp notes/run_notes.cpp

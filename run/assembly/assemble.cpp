@@ -15,6 +15,7 @@
 #include "run/assembly/limits.h"
 #include "run/assembly/membership.h"
 #include "run/assembly/methods.h"
+#include "run/assembly/overlap.h"
 #include "run/assembly/private_state.h"
 #include "scenarios/config/scenario.h"
 #include "sim/algorithms/async_gossip.h"
@@ -112,6 +113,7 @@ void add_clients(const Scenario& scenario, Assembly& parts) {
   parts.has_private_state = !state.tensors.empty() || state.has_attributes();
   resolve_local_epochs(scenario, parts);
   parts.rounds = std::make_shared<sim::Rounds>(rounds_of(scenario, parts));
+  parts.machine.cluster.client = parts.rounds->config().client;
   parts.private_columns = checked_private_columns(scenario, parts);
   check_federated(scenario, parts);
   if (scenario.run.timing_only) return;
@@ -149,7 +151,8 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
                  .checkpoint_every = checkpoint_every,
                  .optimizer = scenario.optimizer.rule,
                  .learning_rate = std::move(rate),
-                 .optimizer_changes = std::move(changes)};
+                 .optimizer_changes = std::move(changes),
+                 .clips_gradients = scenario.optimizer.clip_norm > 0};
   add_clients(scenario, parts);
   check_durations(scenario, parts);
   check_traffic(scenario, parts);
@@ -256,6 +259,7 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
   sim::Gossip::Config config = gossip_config(parts, phases);
   auto rule = make_rule(phase.algorithm, variables);
   const topologies::MixingSequence mixing = sim::matrices_of(*rule, *phase.topology);
+  config.early = early_for_gossip(parts, *rule, variables);
   // An average that ends each round already orders the updates of a client's optimizer.
   const bool moves_optimizers =
       round_of(phase.algorithm).optimizer_state == sim::OptimizerState::kClient &&

@@ -32,6 +32,7 @@ struct Assembly {
   sim::PrivateColumns private_columns = {};
   bool has_private_state = false;  ///< is known even without a learner
   std::shared_ptr<const sim::Rounds> rounds = {};
+  bool clips_gradients = false;
 
   /// Returns the first logical step after `phase`.
   std::int64_t end_of(std::size_t phase) const {

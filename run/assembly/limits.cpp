@@ -6,7 +6,9 @@
 #include <cmath>
 
 #include "base/errors.h"
+#include "run/assembly/overlap.h"
 #include "sim/cluster/resends.h"
+#include "sim/kernel/buckets.h"
 
 namespace consim::run {
 
@@ -102,6 +104,17 @@ double bytes_sent(const Assembly& parts) {
   return bytes;
 }
 
+void check_buckets(const Assembly& parts) {
+  const base::Bytes bucket = parts.machine.cluster.bucket;
+  if (bucket.count == 0) return;
+  const std::int64_t buckets = base::divide_up(overlapped(parts).gossip.count, bucket.count);
+  if (buckets <= sim::kMaxBucketsPerMessage) return;
+  throw base::InputError(
+      {.key = "cluster.network.bucket",
+       .what = fmt::format("divides a message of gossip into {} buckets", buckets),
+       .allowed = fmt::format("expected at most {}; use larger buckets", sim::kMaxBucketsPerMessage)});
+}
+
 }  // namespace
 
 void check_all_reduce(const sim::Cluster& cluster) {
@@ -115,6 +128,7 @@ void check_all_reduce(const sim::Cluster& cluster) {
 
 void check_durations(const Scenario& scenario, const Assembly& parts) {
   const ClusterConfig& cluster = scenario.cluster;
+  check_buckets(parts);
   if (const auto& server = cluster.network.server_bandwidth)
     require_short(static_cast<double>(parts.machine.cluster.message_size.count) *
                       parts.machine.cluster.nodes / server->bytes_per_second,

@@ -10,6 +10,7 @@
 
 #include "base/errors.h"
 #include "run/assembly/network.h"
+#include "run/assembly/overlap.h"
 
 namespace consim::run {
 
@@ -151,14 +152,8 @@ class IdleValues {
       add(table, {{"window", !cluster.nccl || is_window_open(cluster.nccl->fabric)}},
           "window / (2 × latency) exceeds the bandwidth of every route");
     if (network.bucket.count == 0) return;
-    std::int64_t gradients = 0;
-    for (const PhaseParts& phase : parts_.phases) {
-      sim::Variables variables;
-      sim::make_rule(phase.algorithm.rule, variables);
-      gradients = std::max<std::int64_t>(gradients, variables.early().size());
-    }
-    const base::Bytes size{gradients * cluster.message_size.count};
-    add(table, {{"bucket", gradients > 0 && size <= network.bucket}},
+    const base::Bytes size = overlapped(parts_).largest();
+    add(table, {{"bucket", size.count > 0 && size <= network.bucket}},
         fmt::format("the whole gradient of {} fits in one bucket", base::to_string(size)));
   }
 

@@ -10,6 +10,7 @@
 #include <variant>
 
 #include "run/assembly/client_results.h"
+#include "run/assembly/overlap.h"
 #include "run/resume/extension.h"
 #include "sim/cluster/nccl.h"
 
@@ -154,7 +155,7 @@ class UnusedKeys {
          {"optimizer.learning_rate",
           is_set(optimizer, &OptimizerConfig::learning_rate) && !decay_ends_phase()},
          {"optimizer.dampening", sgd != nullptr && sgd->dampening > 0},
-         {"optimizer.clip_norm", optimizer.clip_norm > 0},
+         {"optimizer.clip_norm", optimizer.clip_norm > 0 && scenario_.cluster.network.bucket.count == 0},
          {"optimizer.decay_norms_and_biases", !optimizer.decay_norms_and_biases},
          {"cluster.attackers", is_set(scenario_.cluster, &ClusterConfig::attackers)}});
     if (const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload))
@@ -289,12 +290,6 @@ class UnusedKeys {
         "cluster.step_time replaces the modeled compute time");
   }
 
-  static bool averages_gradients(const PhaseParts& phase) {
-    sim::Variables variables;
-    sim::make_rule(phase.algorithm.rule, variables);
-    return variables.early() != sim::VariableSet{};
-  }
-
   void check_nccl(const NetworkConfig& network) {
     using enum sim::AllReduce;
     const bool reduces = std::ranges::any_of(parts_.phases, may_all_reduce) &&
@@ -337,8 +332,13 @@ class UnusedKeys {
       if (std::ranges::none_of(parts_.phases, may_all_reduce))
         add(table, {{"server_bandwidth", true}}, "the algorithm takes no exact averages");
     }
-    if (network.bucket.count > 0 && std::ranges::none_of(parts_.phases, averages_gradients))
-      add(table, {{"bucket", true}}, "the algorithm doesn't average gradients");
+    if (network.bucket.count > 0 && overlapped(parts_).largest().count == 0)
+      add(table, {{"bucket", true}},
+          parts_.clips_gradients
+              ? "the algorithm doesn't average gradients, and with optimizer.clip_norm, its update "
+                "waits for the whole gradient"
+              : "the algorithm doesn't average gradients, and doesn't gossip each layer right "
+                "after its gradient");
     if (network.loss.probability == 0)
       add(table,
           {{"loss.kind", is_set(network.loss, &sim::Loss::kind)},

@@ -57,6 +57,20 @@ bool uses_fastest_all_reduce(const Scenario& scenario, const Assembly&) {
   return scenario.cluster.network.collective == sim::AllReduce::kFastest;
 }
 
+// Whether version 16 may have changed the run's simulated times.
+bool has_corrected_clock(const Scenario& scenario, const Assembly& parts) {
+  using enum sim::AllReduce;
+  const auto gossips_in_rounds = [](const PhaseParts& phase) {
+    return gossips(phase) && !sim::is_asynchronous(sim::rule_of(phase.algorithm.rule)->mixing());
+  };
+  const NetworkConfig& network = scenario.cluster.network;
+  return std::ranges::any_of(parts.phases, gossips_in_rounds) || network.collective == kNccl ||
+         network.collective == kBackend || network.collective == kFastest ||
+         network.overhead.count() > 0 || network.host_bandwidth ||
+         (std::holds_alternative<NetworkWorkload>(scenario.workload) &&
+          !scenario.cluster.step_time);
+}
+
 // Whether version 13 may have changed the run's simulated times.
 bool has_measured_costs(const Scenario& scenario, const Assembly& parts) {
   const auto is_remeasured = [](const DeviceChoice& device) {
@@ -192,6 +206,10 @@ constexpr std::array kChanges = {
            "in launched scripts, PyTorch's own code finds the simulated GPUs, and compiled code is "
            "fused",
            [](const Scenario&, const Assembly&) { return false; }},
+    Change{16,
+           "synchronous messages wait for their receivers, sends pay the costs of their library, "
+           "overhead applies to each message, and matrix products overlap their memory time",
+           has_corrected_clock},
 };
 static_assert(kChanges.back().version == base::kNumericsVersion, "each version needs a row");
 

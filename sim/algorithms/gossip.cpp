@@ -201,8 +201,19 @@ void Gossip::compute(NodeId node, Outbox& outbox) {
     rule_->prepare(step, outbox);
   }
   outbox.compute(state.now.step);
-  if (next < plan.size() && plan.exchanges[next].order == Order::kCombineThenAdapt)
+  if (next == plan.size()) return;
+  if (plan.exchanges[next].order == Order::kCombineThenAdapt)
     begin_exchange(node, outbox);
+  else if (config_.early.size() > 0)
+    overlap(node, plan.exchanges[next], outbox);
+}
+
+// Announces the first round after the gradient, if it can start during the backward pass.
+void Gossip::overlap(NodeId node, const Exchange& what, Outbox& outbox) {
+  if (!overlaps(what, config_.early) || plan_.pieces() > 1 || policy_.decides_first()) return;
+  const Tag round = at(node).now;
+  if (policy_.is_decided()) count_rounds_before(round.step);
+  outbox.overlap(round, what.variables, neighbours(round).receivers(node));
 }
 
 void Gossip::adapt(NodeId node, Outbox& outbox) {
@@ -297,6 +308,7 @@ void Gossip::mixed(NodeId node, Tag exchange, Outbox& outbox) {
 }
 
 void Gossip::send_to_all(NodeId node, Tag round, Outbox& outbox) {
+  outbox.receive(round);
   if (relay_) {
     relay_->send(node, round, outbox);
     return;
@@ -309,7 +321,7 @@ void Gossip::send_to_all(NodeId node, Tag round, Outbox& outbox) {
       is_scattered ? static_cast<std::uint16_t>(receivers.size() + 1) : what.slice.count;
   for (const NodeId to : receivers)
     outbox.send({to, round, what.variables, numbers, parts, EventKind::kPlain, false,
-                 !is_scattered && to != receivers.front()});
+                 !is_scattered && to != receivers.front(), true});
 }
 
 void Gossip::receive(NodeId node, const Message& message) {

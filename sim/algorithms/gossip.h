@@ -11,11 +11,10 @@
 // K, and whether an exact average J V replaces the rounds. A consensus step size can weaken each
 // round to V <- V + γ_t (W − I) V (sim/algorithms/control.h).
 //
-// A node sends a round's messages in the order of distance, (receiver − sender) mod n. On circulant
-// graphs with sharing = nic, every port then receives one message at a time, and a round costs
-// α + δm/B for degree δ. Messages of a neighbor that is rounds ahead are buffered. Received
-// variables are summed in the order of W's columns, not of arrival, so the trajectory doesn't
-// depend on timing.
+// A node sends a round's messages in the order of distance, (receiver − sender) mod n. They are
+// synchronous: each starts when its receiver has entered the round (sim/kernel/rendezvous.h).
+// Received variables are summed in the order of W's columns, not of arrival, so the trajectory
+// doesn't depend on timing.
 //
 // Exact averages may be delayed or have a quorum (sim/algorithms/exact_averages.h). A straggler
 // that receives an average abandons its current step and all steps up to that average.
@@ -25,8 +24,8 @@
 //
 // On any graph, every node goes through every round, and there is no deadlock: round r waits for
 // messages that were sent on entering round r, and thus only for earlier rounds. A node without
-// senders continues immediately. If a round's graph isn't strongly connected, a sender needn't wait
-// for its receivers, and can run ahead of them for as long as no path leads back to it.
+// senders continues immediately. If a node has no senders in any round, it can run
+// ahead of its receivers.
 //
 //   auto dsgd = std::make_unique<Dsgd>();
 //   Gossip run(std::move(dsgd), w, {.steps = {0, 1000}});
@@ -54,6 +53,12 @@
 
 namespace consim::sim {
 
+/// Returns whether gossip can send the exchange in buckets, if it is the first after the gradient.
+inline bool overlaps(const Exchange& what, VariableSet early) {
+  return !what.exact && what.order == Order::kAdaptThenCombine && what.slice.is_whole() &&
+         (what.variables & early) == what.variables;
+}
+
 class Gossip final : public Algorithm {
  public:
   using Newcomer = sim::Newcomer;
@@ -78,6 +83,8 @@ class Gossip final : public Algorithm {
     std::function<bool(NodeId, std::int64_t)> skips = {};
     std::shared_ptr<const Rounds> rounds = {};  ///< what the rule sees; required with `skips`
     bool calls_round_hooks = false;             ///< whether the nodes' models have any
+    /// The variables that are ready bucket by bucket during the backward pass.
+    VariableSet early = {};
   };
 
   Gossip(std::unique_ptr<const Rule> rule, const topologies::MixingSequence& mixing,
@@ -175,6 +182,7 @@ class Gossip final : public Algorithm {
   void enter_step(NodeId node, Outbox& outbox);
   void receive_model(NodeId node, const MessageReceived& message, Outbox& outbox);
   void compute(NodeId node, Outbox& outbox);
+  void overlap(NodeId node, const Exchange& what, Outbox& outbox);
   void adapt(NodeId node, Outbox& outbox);
   void begin_exchange(NodeId node, Outbox& outbox);
   void count_rounds_before(std::uint32_t step);

@@ -58,6 +58,7 @@ class InRounds final : public Rule {
   VariableSet variables() const override { return rule_->variables(); }
   std::function<bool(const RuleStep&)> leaves_out() const override { return rule_->leaves_out(); }
   Mixing mixing() const override { return rule_->mixing(); }
+  bool adapts_by_layer() const override { return rule_->adapts_by_layer(); }
   bool decays_parameters() const override { return rule_->decays_parameters(); }
   bool needs_new_statistics() const override { return rule_->needs_new_statistics(); }
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override {

@@ -304,6 +304,9 @@ class Rule {
   /// Returns whether, with client sampling, the average that precedes a round delivers the model to
   /// that round's clients, which then need no further message.
   virtual bool averages_for_next_clients() const { return false; }
+  /// Returns whether adapt needs only a layer's own gradient to update that layer. The gossip that
+  /// follows can then start during the backward pass (sim/kernel/buckets.h).
+  virtual bool adapts_by_layer() const { return false; }
   /// Runs before the first prepare of a round, when the node has the client's variables. Only
   /// synchronous rules have rounds.
   virtual void on_round_start(const RuleStep&, Outbox&) const {}

@@ -2,20 +2,27 @@
 
 #include <algorithm>
 #include <cmath>
+#include <numeric>
 
 #include "sim/cluster/network_cost.h"
 
 namespace consim::sim {
 namespace {
 
-LastArrival last_on_ports(const Cluster& cluster, const std::vector<Transfer>& messages) {
+// Message i starts after ready[i].
+LastArrival last_on_ports(const Cluster& cluster, const std::vector<Transfer>& messages,
+                          const std::vector<base::Duration>& ready) {
+  std::vector<std::size_t> order(messages.size());
+  std::iota(order.begin(), order.end(), 0);
+  std::ranges::stable_sort(order, {}, [&](std::size_t i) { return ready[i]; });
   Network network(cluster.link, cluster.nodes);
   LastArrival last;
-  for (std::size_t i = 0; i < messages.size(); ++i) {
+  for (const std::size_t i : order) {
     const auto& [from, to, size] = messages[i];
+    const base::Time begin = base::kStart + ready[i];
     const base::Time end = cluster.link.sharing == Sharing::kNone
-                               ? network.deliver_directly(base::kStart, size)
-                               : network.arrive(to, network.depart(from, base::kStart, size), size);
+                               ? network.deliver_directly(begin, size)
+                               : network.carry({from, to}, begin, size);
     if (end - base::kStart > last.duration) last = {end - base::kStart, i};
   }
   return last;
@@ -54,12 +61,32 @@ base::Duration IdleNetwork::host_time(const Transfer& message) {
   return is_free ? base::Duration{} : cluster_.link.host_time(message.size);
 }
 
-base::Duration IdleNetwork::longest_host_time(const std::vector<Transfer>& messages) {
-  if (!cluster_.link.host_bandwidth) return {};
-  std::vector<base::Duration> busy(static_cast<std::size_t>(cluster_.nodes));
+// Returns when each message has been prepared by its sender, and the total for each sender.
+IdleNetwork::Prepared IdleNetwork::prepare(const std::vector<Transfer>& messages) {
+  Prepared prepared{.senders = std::vector<base::Duration>(static_cast<std::size_t>(cluster_.nodes))};
+  for (const Transfer& one : messages) {
+    base::Duration& busy = prepared.senders[static_cast<std::size_t>(one.from)];
+    lengthen(busy, cluster_.link.overhead + host_time(one));
+    prepared.messages.push_back(busy);
+  }
+  return prepared;
+}
+
+// If the sender's work on its other messages explains the wait of the last one, no link is to blame
+// for it. Adds that work to `delays`, and returns the rest of `total`.
+base::Duration IdleNetwork::split_sender(const std::vector<Transfer>& messages,
+                                         const Transfer& last, base::Duration total,
+                                         std::vector<Delay>& delays) {
+  base::Duration overheads{}, bytes{};
   for (const Transfer& one : messages)
-    lengthen(busy[static_cast<std::size_t>(one.from)], host_time(one));
-  return std::ranges::max(busy);
+    if (one.from == last.from && &one != &last) {
+      lengthen(overheads, cluster_.link.overhead);
+      lengthen(bytes, host_time(one));
+    }
+  if (overheads + bytes != split(last, total).back().duration) return total;
+  delays.push_back({Cause::kLatency, 0, 0, overheads});
+  delays.push_back({Cause::kTransfer, last.from, last.from, bytes});
+  return total - overheads - bytes;
 }
 
 std::array<Delay, 3> IdleNetwork::split(const Transfer& message, base::Duration total) {
@@ -97,7 +124,7 @@ void IdleNetwork::for_each_shared_link(const Transfer& message, const Visit& vis
             base::transfer_time(message.size, bandwidth_of(cluster_.fabric, channel)));
   if (link.sharing != Sharing::kNic) return;
   const base::Duration time = base::transfer_time(message.size, link.bandwidth);
-  visit(2 * static_cast<std::size_t>(message.from), link.overhead + time);
+  visit(2 * static_cast<std::size_t>(message.from), time);
   visit(2 * static_cast<std::size_t>(message.to) + 1, time);
 }
 
@@ -105,21 +132,19 @@ void IdleNetwork::for_each_shared_link(const Transfer& message, const Visit& vis
 // prepared and then travels alone, or the first one is prepared and then the links are busy.
 std::vector<RingHop> IdleNetwork::streams(const std::vector<Transfer>& messages) {
   const LinkModel& link = cluster_.link;
-  std::vector<base::Duration> hosts(static_cast<std::size_t>(cluster_.nodes)),
-      links(2 * (flows_ ? cluster_.fabric.cables.size() : hosts.size()));
-  for (const Transfer& one : messages) {
-    lengthen(hosts[static_cast<std::size_t>(one.from)], host_time(one));
+  const std::vector<base::Duration> hosts = prepare(messages).senders;
+  std::vector<base::Duration> links(2 * (flows_ ? cluster_.fabric.cables.size() : hosts.size()));
+  for (const Transfer& one : messages)
     for_each_shared_link(one,
                          [&](std::size_t i, base::Duration time) { lengthen(links[i], time); });
-  }
   std::vector<RingHop> hops;
   for (const Transfer& one : messages) {
     base::Duration busiest{};
     for_each_shared_link(
         one, [&](std::size_t i, base::Duration) { busiest = std::max(busiest, links[i]); });
-    busiest += host_time(one) + (flows_ ? link.overhead : base::Duration{});
+    busiest += link.overhead + host_time(one);
     const Route* way = route(one);
-    base::Duration alone = link.overhead + hosts[static_cast<std::size_t>(one.from)];
+    base::Duration alone = hosts[static_cast<std::size_t>(one.from)];
     lengthen(alone,
              base::transfer_time(one.size, way ? rate_of(cluster_.fabric, *way) : link.bandwidth));
     hops.push_back({way ? way->latency : link.latency, std::max(alone, busiest)});
@@ -132,14 +157,9 @@ void IdleNetwork::stream(const std::vector<Transfer>& messages, CollectiveCost& 
   const std::vector<RingHop> hops = streams(messages);
   const auto slowest = std::ranges::max_element(hops, {}, &RingHop::total);
   const Transfer& last = messages[static_cast<std::size_t>(slowest - hops.begin())];
-  // If the sender's work on its other messages explains the wait, no link is to blame for it.
-  base::Duration others = -host_time(last), total = slowest->total();
-  for (const Transfer& one : messages)
-    if (one.from == last.from) lengthen(others, host_time(one));
-  if (others == split(last, total).back().duration) {
-    cost.add({Cause::kTransfer, last.from, last.from, others});
-    total -= others;
-  }
+  std::vector<Delay> on_sender;
+  const base::Duration total = split_sender(messages, last, slowest->total(), on_sender);
+  for (const Delay& part : on_sender) cost.add(part);
   for (const Delay& part : split(last, total)) cost.add(part);
   cost.add(resends({std::max<std::int64_t>(all, std::ssize(messages)), 1}, last, total));
   if (flows_) std::ranges::copy(messages, std::back_inserter(cost.breakdown.traffic));
@@ -149,25 +169,26 @@ base::Duration IdleNetwork::run(const std::vector<Transfer>& messages, std::int6
                                 Breakdown& sum, std::int64_t all) {
   Breakdown round;
   LastArrival last;
+  const std::vector<base::Duration> ready = prepare(messages).messages;
   if (flows_) {
     std::vector<SizedMessage> sized;
-    for (const Transfer& message : messages) sized.push_back({hosts_of(message), message.size});
+    for (std::size_t i = 0; i < messages.size(); ++i)
+      sized.push_back({hosts_of(messages[i]), messages[i].size, ready[i]});
     last = last_arrival(*flows_, sized);
-    last.duration += cluster_.link.overhead;
     round.traffic = messages;
   } else {
-    last = last_on_ports(cluster_, messages);
+    last = last_on_ports(cluster_, messages, ready);
   }
-  last.duration += longest_host_time(messages);
-  const std::array<Delay, 3> delays = split(messages[last.message], last.duration);
-  round.delays.assign(delays.begin(), delays.end());
+  const Transfer& slowest = messages[last.message];
+  const base::Duration own = split_sender(messages, slowest, last.duration, round.delays);
+  for (const Delay& part : split(slowest, own)) round.delays.push_back(part);
   round.repeat(count);
   sum.delays.insert(sum.delays.end(), round.delays.begin(), round.delays.end());
   sum.traffic.insert(sum.traffic.end(), round.traffic.begin(), round.traffic.end());
   base::Duration total = times(count, last.duration);
   if (cluster_.loss.probability == 0) return total;
   const MessageChains chains{std::max<std::int64_t>(all, std::ssize(messages)), count};
-  sum.delays.push_back(resends(chains, messages[last.message], last.duration));
+  sum.delays.push_back(resends(chains, slowest, own));
   lengthen(total, sum.delays.back().duration);
   return total;
 }

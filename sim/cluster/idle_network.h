@@ -1,6 +1,7 @@
 // Times the rounds of a collective on an otherwise idle network, and says what limits them.
 //
-// In a round, all messages are sent at once. It lasts until the slowest has arrived, whose time is
+// In a round, each sender prepares its messages one after another (sim/kernel/dispatch.h), and
+// sends each when it is ready. The round lasts until the slowest has arrived, whose time is
 //
 //   latency (o + α of its route)  +  transfer (m/B at the route's rate)  +  queueing (the rest).
 //
@@ -62,7 +63,12 @@ class IdleNetwork {
   HostPair hosts_of(const Transfer& message) const {
     return {host_of(cluster_, message.from), host_of(cluster_, message.to)};
   }
-  base::Duration longest_host_time(const std::vector<Transfer>& messages);
+  struct Prepared {
+    std::vector<base::Duration> messages = {}, senders = {};
+  };
+  Prepared prepare(const std::vector<Transfer>& messages);
+  base::Duration split_sender(const std::vector<Transfer>& messages, const Transfer& last,
+                              base::Duration total, std::vector<Delay>& delays);
   template <class Visit>
   void for_each_shared_link(const Transfer& message, const Visit& visit);
 

@@ -2,13 +2,14 @@
 
 #include <algorithm>
 #include <map>
-#include <tuple>
 #include <utility>
 
 #include "base/check.h"
 #include "sim/cluster/direct_exchange.h"
+#include "sim/cluster/gloo.h"
 #include "sim/cluster/idle_network.h"
 #include "sim/cluster/nccl.h"
+#include "sim/cluster/nccl_sends.h"
 #include "sim/cluster/pipelined_ring.h"
 #include "sim/cluster/region_all_reduce.h"
 #include "topologies/mixing.h"
@@ -18,30 +19,15 @@ namespace consim::sim {
 double round_seconds(const LinkModel& link, double busiest, base::Bytes message) {
   CONSIM_ASSERT(link.sharing != Sharing::kFlows);
   if (busiest == 0) return 0;
-  const double messages = link.sharing == Sharing::kNic ? busiest : 1;
-  return messages * (base::seconds(link.overhead) +
-                     static_cast<double>(message.count) / link.bandwidth.bytes_per_second) +
-         base::seconds(link.latency);
+  const auto size = static_cast<double>(message.count);
+  const double work = base::seconds(link.overhead) +
+                      (link.host_bandwidth ? size / link.host_bandwidth->bytes_per_second : 0);
+  const double transfer = size / link.bandwidth.bytes_per_second;
+  const double interval = link.sharing == Sharing::kNic ? std::max(work, transfer) : work;
+  return work + (busiest - 1) * interval + transfer + base::seconds(link.latency);
 }
 
 namespace {
-
-// As in the engine, a node sends in order of the receivers' index offsets, and messages whose first
-// bytes arrive simultaneously occupy a port in order of their senders.
-base::Duration port_time(const LinkModel& link, int nodes, std::vector<HostPair> messages,
-                         base::Bytes size) {
-  Network network(link, nodes);
-  std::ranges::sort(messages, {}, [&](const HostPair& m) {
-    return std::pair(m.from, (m.to - m.from + nodes) % nodes);
-  });
-  std::vector<std::tuple<base::Time, int, int>> heads;  // time, target, source
-  for (const auto& [from, to] : messages)
-    heads.emplace_back(network.depart(from, base::kStart, size), to, from);
-  std::ranges::sort(heads);
-  base::Time end = base::kStart;
-  for (const auto& [time, to, from] : heads) end = std::max(end, network.arrive(to, time, size));
-  return end - base::kStart;
-}
 
 bool shares_switch(const Cluster& cluster, const NcclNetwork& nccl) {
   const int hosts = nccl.switch_hosts;
@@ -98,6 +84,7 @@ CollectiveCost cost_of_algorithm(const Cluster& cluster, AllReduce kind, base::B
   if (cluster.nodes == 1) return {};
   if (cluster.fabric.is_store) return store_cost(cluster, size);
   if (kind == AllReduce::kButterfly) return butterfly_cost(cluster, size);
+  if (kind == AllReduce::kGloo) return gloo_all_reduce(cluster, size);
   if (kind == AllReduce::kNccl)
     if (Nccl nccl(cluster); nccl.servers() > 1) return nccl.all_reduce(size);
   if (kind == AllReduce::kNccl || kind == AllReduce::kPipelinedRing)
@@ -120,20 +107,31 @@ CollectiveCost fastest_on(const Cluster& cluster, base::Bytes size) {
   return best;
 }
 
-// Returns the time of a round whose senders prepare or upload their messages first.
-base::Duration dispatched_time(Cluster cluster, const std::vector<HostPair>& pairs,
-                               base::Bytes size) {
-  std::vector<Transfer> messages, uploads;
-  for (const auto& [from, to] : pairs) messages.push_back({from, to, size});
-  for (base::NodeId i = 0; i < cluster.nodes; ++i) uploads.push_back({i, i, size});
-  cluster.loss = {};
+// Returns the time of a round whose senders upload their messages to a store first.
+base::Duration stored_time(Cluster cluster, const std::vector<Transfer>& messages) {
+  std::vector<Transfer> uploads;
+  for (base::NodeId i = 0; i < cluster.nodes; ++i) uploads.push_back({i, i, messages[0].size});
   CollectiveCost cost{};
-  if (cluster.fabric.is_store) {
-    IdleNetwork(cluster).stream(uploads, cost);
-    cluster.link = {.sharing = Sharing::kFlows};  // the senders' work is done
-  }
+  IdleNetwork(cluster).stream(uploads, cost);
+  cluster.link = {.sharing = Sharing::kFlows};  // the senders' work is done
   IdleNetwork(cluster).stream(messages, cost);
   return cost.duration;
+}
+
+// Returns the time of a round of NCCL's sends, given its time without the library's costs.
+base::Duration with_nccl_costs(const Cluster& cluster, const std::vector<Transfer>& messages,
+                               base::Duration plain) {
+  IdleNetwork network(cluster);
+  base::Duration time{};
+  for (const Transfer& one : messages) {
+    const base::Duration work = cluster.link.overhead + network.host_time(one);
+    const Route* route = network.route(one);
+    const SendCost cost = nccl_send_cost(cluster, route, one.size, cluster.nodes);
+    const base::Duration alone = work + (route ? route->latency : cluster.link.latency) +
+                                 base::transfer_time(one.size, cost.rate);
+    time = std::max(time, cost.start + std::max(plain, alone));
+  }
+  return time;
 }
 
 }  // namespace
@@ -171,21 +169,28 @@ double round_seconds(const Cluster& cluster, const topologies::MixingMatrix& w,
   const LinkModel& link = cluster.link;
   if (link.sharing != Sharing::kFlows) {
     const double formula = round_seconds(link, topologies::traffic(w).busiest, message);
-    const bool fits_the_clock = formula <= base::seconds(base::kMaxModeledDuration);
-    if ((link.sharing == Sharing::kNone && !link.host_bandwidth) || !fits_the_clock) return formula;
+    if (formula > base::seconds(base::kMaxModeledDuration)) return formula;
   }
-  std::vector<HostPair> messages;
+  std::vector<Transfer> messages;
   for (base::NodeId i = 0; i < w.nodes(); ++i)
     for (const topologies::MixingWeight& entry : w.row(i))
-      if (entry.column != i) messages.push_back({entry.column, i});
+      if (entry.column != i) messages.push_back({entry.column, i, message});
   if (messages.empty()) return 0;
-  if (link.host_bandwidth || cluster.fabric.is_store)
-    return base::seconds(dispatched_time(cluster, messages, message));
-  if (link.sharing == Sharing::kNic)
-    return base::seconds(port_time(link, w.nodes(), std::move(messages), message));
-  for (auto& [from, to] : messages) from = host_of(cluster, from), to = host_of(cluster, to);
-  Flows flows(cluster.fabric);
-  return base::seconds(link.overhead + flow_time(flows, messages, message));
+  std::ranges::sort(messages, {}, [&](const Transfer& one) {  // the order of gossip.h
+    return std::pair(one.from, (one.to - one.from + w.nodes()) % w.nodes());
+  });
+  Cluster lossless = cluster;
+  lossless.nodes = std::max(cluster.nodes, w.nodes());
+  lossless.loss = {};
+  if (cluster.fabric.is_store) return base::seconds(stored_time(lossless, messages));
+  Breakdown unused;
+  const base::Duration plain = IdleNetwork(lossless).run(messages, 1, unused);
+  return base::seconds(sends_with_nccl(cluster) ? with_nccl_costs(lossless, messages, plain) : plain);
+}
+
+bool sends_with_nccl(const Cluster& cluster) {
+  const AllReduce kind = cluster.all_reduce;
+  return (kind == AllReduce::kNccl || kind == AllReduce::kBackend) && !cluster.fabric.is_store;
 }
 
 base::Duration flow_time(Flows& idle, const std::vector<HostPair>& messages, base::Bytes size) {
@@ -203,7 +208,7 @@ LastArrival last_arrival(Flows& idle, const std::vector<SizedMessage>& messages)
   const base::Time start = idle.now();
   std::vector<std::pair<base::Time, std::size_t>> heads;
   for (std::size_t i = 0; i < messages.size(); ++i)
-    heads.emplace_back(start + idle.route(messages[i].hosts).latency, i);
+    heads.emplace_back(start + messages[i].ready + idle.route(messages[i].hosts).latency, i);
   std::ranges::sort(heads);
   std::vector<std::size_t> indices;  // by Flows::Id
   std::size_t last = 0;

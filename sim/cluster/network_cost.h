@@ -1,14 +1,14 @@
 // The cost of gossip rounds and collectives on a cluster's network.
 //
 // A round starts when all nodes send at once and ends when the last byte has arrived. With δ
-// messages of m bytes at the busiest node, latency α, bandwidth B, and host overhead o per message:
+// messages of m bytes at the busiest node, latency α, bandwidth B, and the sender's work
+// h = o + m/H for each message (sim/kernel/dispatch.h):
 //
-//   Sharing::kNic    δ (o + m/B) + α    exact if all nodes have neighbors at the same index
-//                    offsets, as on a ring; otherwise messages queue at the receivers, and the
-//                    round takes longer
-//   Sharing::kNone   o + α + m/B
+//   Sharing::kNic    α + max(h + δ m/B, δh + m/B); with h > 0, exact if all nodes have neighbors at
+//                    the same index offsets, as on a ring
+//   Sharing::kNone   α + δh + m/B
 //   Sharing::kFlows  all messages flow through the fabric concurrently (flows.h); with a single
-//                    switch, o + α + δ m/B
+//                    switch, as with kNic
 //
 //   double seconds = round_seconds(cluster, w, message);
 #pragma once
@@ -28,9 +28,12 @@ double round_seconds(const LinkModel& link, double busiest, base::Bytes message)
 
 /// Returns the duration of a round in which each node sends to the nodes that mix it in under `w`.
 /// Exact for every kind of sharing, for durations up to 36 years. With kNic, M messages take O(M
-/// log M). With a store or a host bandwidth, it is exact if all nodes are alike.
+/// log M). With a store or NCCL's sends, it is exact if all nodes are alike.
 double round_seconds(const Cluster& cluster, const topologies::MixingMatrix& w,
                      base::Bytes message);
+
+/// Returns whether an algorithm's messages pay NCCL's costs (nccl_sends.h).
+bool sends_with_nccl(const Cluster& cluster);
 
 /// Returns the time for simultaneously sent messages of equal size to cross an idle fabric. Takes
 /// at least O(n); see flows.h.
@@ -39,6 +42,7 @@ base::Duration flow_time(Flows& idle, const std::vector<HostPair>& messages, bas
 struct SizedMessage {
   HostPair hosts;
   base::Bytes size;
+  base::Duration ready = {};  ///< the time until it is sent
 };
 /// Overload for messages of different sizes.
 base::Duration flow_time(Flows& idle, const std::vector<SizedMessage>& messages);

@@ -40,14 +40,13 @@ void CriticalPath::make_room(const Event& event) {
   }
 }
 
-void CriticalPath::sends_with_care(const Event& message, base::Duration offline,
-                                   base::Duration dispatch) {
+void CriticalPath::sends_with_care(const Event& message, const Sending& before) {
   const Loss& loss = cluster_.loss;
   const std::int64_t sent = copies(loss, cluster_.seed, place_of(message));
   if (links_.any()) links_.add({message.source, message.target, {sent * message.size().count}});
-  Id parent = after_outage(message.source, offline);
-  if (dispatch.count() > 0)
-    parent = extend(parent, {Cause::kTransfer, message.source, message.source, dispatch});
+  Id parent = after_outage(message.source, before.offline);
+  parent = extend(parent, {Cause::kTransfer, message.source, message.source, before.on_host});
+  parent = extend(parent, {Cause::kLatency, 0, 0, before.start});
   const std::int64_t failed =
       loss.probability > 0 ? failures(loss, cluster_.seed, place_of(message)) : 0;
   if (failed > 0) {

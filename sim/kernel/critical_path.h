@@ -41,6 +41,12 @@ class CriticalPath {
     base::Time begin;
     bool is_critical = false;
   };
+  /// The delays before a message enters the network, besides its own overhead.
+  struct Sending {
+    base::Duration offline = {};
+    base::Duration on_host = {};  ///< serialization and uploads (dispatch.h)
+    base::Duration start = {};    ///< the overheads of earlier messages, and a library's start time
+  };
   struct Result {
     std::vector<Delay> delays, collective_delays;  ///< merged (merge_delays)
     std::vector<Span> timeline;  ///< the run's first activities that some node has waited for
@@ -58,7 +64,8 @@ class CriticalPath {
     const Id parent = take(event);
     __builtin_prefetch(&at(parent));
     const bool is_message = event.event_class == EventClass::kMessageReceived;
-    const bool is_step = event.event_class == EventClass::kComputeDone;
+    const bool is_step = event.event_class == EventClass::kComputeDone ||
+                         event.event_class == EventClass::kBucketReady;
     current_ = kPending;
     pending_ = {event.time,
                 event.size(),
@@ -74,11 +81,18 @@ class CriticalPath {
   void schedules(const Event& event, base::Duration offline = {}) {
     put(event, offline.count() == 0 ? here() : after_outage(event.source, offline));
   }
-  /// `dispatch` is the time until the sender has prepared the message (dispatch.h).
-  void sends(const Event& message, base::Duration offline, base::Duration dispatch = {}) {
-    if (is_plain_ && (offline + dispatch).count() == 0) [[likely]]
+  void sends(const Event& message, const Sending& before) {
+    if (is_plain_ && (before.offline + before.on_host + before.start).count() == 0) [[likely]]
       return put(message, here());
-    sends_with_care(message, offline, dispatch);
+    sends_with_care(message, before);
+  }
+  void sends(const Event& message, base::Duration offline, base::Duration dispatch = {}) {
+    sends(message, {offline, dispatch});
+  }
+  /// Reports that the message being handled arrives later, for this cause.
+  void delays(const Event& message, Cause cause, base::Duration duration) {
+    const NodeId from = links_.any() ? message.source : 0, to = links_.any() ? message.target : 0;
+    put(message, extend(here(), {cause, from, to, duration}));
   }
   /// Reports that the event being handled is put off, since its target is offline.
   void postpones(const Event& event, base::Duration offline) {
@@ -159,7 +173,7 @@ class CriticalPath {
     return found.sequence == event.sequence ? std::max(0, std::exchange(found.parent, kFree)) : 0;
   }
   void make_room(const Event& event);
-  void sends_with_care(const Event& message, base::Duration offline, base::Duration dispatch);
+  void sends_with_care(const Event& message, const Sending& before);
 
   template <class Visit>
   void for_each_head(const Visit& visit);

@@ -1,11 +1,10 @@
 #include "sim/kernel/engine.h"
 
 #include <algorithm>
-#include <bit>
-#include <cstring>
 #include <utility>
 
 #include "base/check.h"
+#include "sim/cluster/network_cost.h"
 #include "sim/kernel/critical_path.h"
 #include "sim/learning/swarm.h"
 
@@ -21,16 +20,6 @@ std::uint64_t digest(const Event& event) {
   const std::uint64_t order = static_cast<std::uint64_t>(event.sequence) * 8 +
                               static_cast<std::uint64_t>(event.event_class);
   return time * 0x9e3779b97f4a7c15u ^ nodes * 0xc2b2ae3d27d4eb4fu ^ order * 0x165667b19e3779f9u;
-}
-
-// Sets the bit-fields, which fill the last word. The compiler would write them one by one, and the
-// next copy of the event would then wait for those stores.
-void set_fields(Event& event, std::uint64_t size, EventClass event_class, EventKind kind) {
-  static_assert(std::endian::native == std::endian::little && sizeof(Event) == 40);
-  const std::uint64_t word =
-      size | std::uint64_t{event_class} << kSizeBits | std::uint64_t{kind} << (kSizeBits + 4);
-  std::memcpy(reinterpret_cast<std::byte*>(&event) + sizeof(Event) - sizeof word, &word,
-              sizeof word);
 }
 
 bool is_modelled(base::Duration duration) {
@@ -51,10 +40,13 @@ Engine::Engine(const Cluster& cluster, Parts parts)
       sizes_(std::move(parts.sizes)),
       steps_(parts.algorithm.steps().end),
       asynchronous_(parts.algorithm.asynchronous()),
+      nccl_ranks_(sends_with_nccl(cluster) ? cluster.nodes : 0),
       network_(cluster.link, cluster.nodes),
       outages_(cluster.outages, cluster.nodes, cluster.seed),
       nodes_(static_cast<std::size_t>(cluster.nodes)),
       collectives_(cluster, sizes_),
+      rendezvous_(cluster.nodes),
+      buckets_(cluster.bucket.count > 0 ? nodes_.size() : 0),
       outbox_(parts.swarm ? Outbox::For::kLearning : Outbox::For::kTimingOnly) {
   CONSIM_ASSERT(cluster.nodes >= 1 && !cluster.step_time.empty(), cluster.nodes);
   sizes_.plain = cluster.message_size;
@@ -108,6 +100,8 @@ Engine::Outcome Engine::stopped() const {
 void Engine::prefetch(const Event& event) const {
   if (event.event_class != EventClass::kMessageReceived) network_.prefetch(event.target);
   if (event.event_class == EventClass::kPacketArrived) return;
+  rendezvous_.prefetch(event.target);
+  rendezvous_.prefetch(event.source);
   __builtin_prefetch(&nodes_[static_cast<std::size_t>(event.target)]);
   __builtin_prefetch(&nodes_[static_cast<std::size_t>(event.source)]);
   algorithm_.prefetch(event.target);
@@ -130,18 +124,23 @@ void Engine::handle(const Event& event) {
   if (event.event_class == EventClass::kGraceOver) return end_grace(event);
   now_ = event.time;
   if (path_ != nullptr && event.event_class != EventClass::kPacketArrived) path_->handles(event);
+  if (connections_.any() && event.event_class == EventClass::kMessageReceived)
+    if (const auto limit = connections_.delays(event))
+      return postpone(event, limit->time, limit->cause);
   if (outages_.any() && !reaches_offline_node(event))
     if (const base::Time back = outages_.back(event.target, now_); back > now_)
-      return postpone(event, back);
+      return postpone(event, back, Cause::kOutage);
   ++events_;
   event_hash_.add(digest(event));
   switch (event.event_class) {
     case EventClass::kPacketArrived:
-      packet_arrived(event);
-      return;
+      return packet_arrived(event);
     case EventClass::kMessageReceived:
-      message_received(event);
-      break;
+      return message_received(event);
+    case EventClass::kSendsDone:
+      return deliver_deferred(event.target);
+    case EventClass::kBucketReady:
+      return bucket_ready(event);
     case EventClass::kCollectiveDone:
       at(event.target).end_traffic(now_);
       break;
@@ -153,31 +152,29 @@ void Engine::handle(const Event& event) {
     case EventClass::kGraceOver:
       return;
   }
-  const bool is_message = event.event_class == EventClass::kMessageReceived;
-  if (asynchronous_ && is_message && is_lost(event)) return;  // no node waits for it
   algorithm_.on(event.target, payload(event), outbox_);
   execute_intents(event.target);
 }
 
-// Whether `time` is within the clock's range. If not, the run ends.
-inline bool Engine::reaches(base::Time time) {
-  if (EventQueue::reaches(time)) [[likely]]
-    return true;
-  time_exhausted_ = pause_ = true;
-  return false;
-}
-
-void Engine::postpone(const Event& event, base::Time time) {
+void Engine::postpone(const Event& event, base::Time time, Cause cause) {
   if (!reaches(time)) return;
   if (event.event_class == EventClass::kComputeDone) at(event.target).interrupted += time - now_;
   Event later = event;
   later.time = time;
-  if (path_ != nullptr) path_->postpones(later, time - now_);
+  if (path_ != nullptr && cause == Cause::kOutage) path_->postpones(later, time - now_);
+  if (path_ != nullptr && cause != Cause::kOutage) path_->delays(later, cause, time - now_);
   queue_.push(later);
 }
 
-// Schedules an event that a node causes for itself.
-inline void Engine::schedule(const Event& event, base::Duration offline) {
+// Schedules an event that a node causes for itself. It is `offline` for a part of the time.
+void Engine::schedule_own(NodeId node, base::Time time, Tag tag, EventClass event_class,
+                          base::Duration offline) {
+  const Event event{.time = time,
+                    .target = node,
+                    .source = node,
+                    .sequence = at(node).sequence++,
+                    .tag = tag,
+                    .event_class = event_class};
   if (path_ != nullptr) path_->schedules(event, offline);
   queue_.push(event);
 }
@@ -185,27 +182,6 @@ inline void Engine::schedule(const Event& event, base::Duration offline) {
 // Whether the gradient was discarded, because the node has already ended its step.
 inline bool Engine::is_discarded(const Event& event) const {
   return event.tag.step < steps_behind(event.target);
-}
-
-inline bool Engine::is_lost(const Event& message) const {
-  return sim::is_lost(cluster_.loss, cluster_.seed, place_of(message));
-}
-
-inline void Engine::packet_arrived(const Event& event) {
-  if (flows_) return flows_->begin(event);
-  const base::Time time = network_.arrive(event.target, now_, event.size());
-  if (!reaches(time)) return;
-  Event received{time, event.target, event.source, event.sequence, event.version, event.tag};
-  set_fields(received, event.size_bytes, EventClass::kMessageReceived, event.kind);
-  queue_.push(received);
-}
-
-inline void Engine::message_received(const Event& event) {
-  if (activities_ != nullptr) activities_->receives(event);
-  NodeAccount& receiver = at(event.target);
-  receiver.end_traffic(now_);
-  if (!is_lost(event)) receiver.bytes_received += event.size().count;
-  at(event.source).end_traffic(now_);
 }
 
 // In a timing-only run, the outbox has already discarded the intents that need a Swarm.
@@ -248,6 +224,9 @@ void Engine::execute_intents(NodeId node) {
       std::visit(IntentVisitor{*this, node}, intent);
     if (time_exhausted_) break;  // further sends could overflow the time at which a port is free
   }
+  if (const auto& tag = outbox_.posted()) post(node, {*tag});
+  if (const auto& overlap = outbox_.overlap(); overlap && !time_exhausted_)
+    begin_buckets(node, *overlap);
   outbox_.clear();
   if (ended_step_ >= 0 && !time_exhausted_)
     begin_step(node, static_cast<std::uint32_t>(ended_step_ + 1));
@@ -277,6 +256,8 @@ void Engine::restore_kinds() {
 }
 
 void Engine::check_loaded() const {
+  base::require_loaded(buckets_.size() == (cluster_.bucket.count > 0 ? nodes_.size() : 0),
+                       "invalid buckets");
   const auto is_node = [&](NodeId id) { return id >= 0 && id < cluster_.nodes; };
   const bool has_packets = cluster_.link.sharing != Sharing::kNone;
   for (const Event& event : queue_.sorted()) {
@@ -284,7 +265,14 @@ void Engine::check_loaded() const {
                          "an event refers to an unknown node");
     base::require_loaded(has_packets || event.event_class != EventClass::kPacketArrived,
                          "invalid event class");
+    base::require_loaded(!buckets_.empty() || event.event_class != EventClass::kBucketReady,
+                         "invalid event class");
   }
+  for (const Buckets& one : buckets_)
+    base::require_loaded(std::ranges::all_of(one.receivers, is_node) && one.sent <= one.count &&
+                             one.count <= kMaxBucketsPerMessage && one.backward.count() >= 0 &&
+                             one.backward <= one.work && one.each.count >> kSizeBits == 0,
+                         "invalid buckets");
 }
 
 NodeTotals Engine::totals(NodeId node) const {
@@ -309,106 +297,11 @@ void Engine::occupy(NodeId id, std::uint32_t step, base::Duration work) {
   if (!reaches(time)) return;
   node.begin_compute(now_, time - now_ - work);
   if (activities_ != nullptr) activities_->computes(id, step, {now_, time});
-  schedule(Event{.time = time,
-                 .target = id,
-                 .source = id,
-                 .sequence = node.sequence++,
-                 .tag = {step, 0},
-                 .event_class = EventClass::kComputeDone},
-           node.interrupted);
+  schedule_own(id, time, {step, 0}, EventClass::kComputeDone, node.interrupted);
 }
 
 void Engine::wake(NodeId id, base::Duration delay, std::uint32_t step) {
-  if (!reaches(now_ + delay)) return;
-  schedule(Event{.time = now_ + delay,
-                 .target = id,
-                 .source = id,
-                 .sequence = at(id).sequence++,
-                 .tag = {step, 0},
-                 .event_class = EventClass::kWakeUp});
-}
-
-base::Bytes Engine::size_of(NodeId id, const Send& intent) const {
-  std::int64_t size =
-      sizes_.of(intent.variables, intent.parts).count + kBytesOfNumber * intent.numbers;
-  if (swarm_ != nullptr)
-    (intent.variables & sizes_.conditional).for_each([&](Variable variable) {
-      if (swarm_->is_zero(id, variable)) size -= sizes_.of(variable).count;
-    });
-  return {size};
-}
-
-// Returns when an expiring message leaves its sender's queue, or nothing if it is dropped.
-std::optional<base::Time> Engine::turn_of(Event message, base::Time begin, std::int64_t copies) {
-  const base::Duration work = compute_time(cluster_, message.source, message.tag.step);
-  const base::Time end = outages_.any() ? outages_.end_of(message.source, now_, work) : now_ + work;
-  const base::Bandwidth rate = flows_ ? flows_->bandwidth(message) : cluster_.link.bandwidth;
-  base::Duration busy =
-      cluster_.link.overhead + times(copies, base::transfer_time(message.size(), rate));
-  if (dispatch_)
-    busy = std::max(busy, dispatch_->work({message.source, message.target, message.size()}));
-  return send_queues_.admit(message.source, {begin, std::min(end, base::kEndOfTime)}, busy);
-}
-
-// Counts the upload of a message to the store, and returns its bytes. The store sends the rest.
-std::int64_t Engine::upload(const Event& message, bool repeats) {
-  if (repeats) return 0;
-  if (path_ != nullptr) path_->links().add({message.source, message.source, message.size()});
-  bytes_sent_ += message.size().count;
-  return message.size().count;
-}
-
-// Returns the arrival time of the last byte with Sharing::kNone, and otherwise of the first byte.
-// Lost copies are sent first.
-inline base::Time Engine::arrival(const Event& message, base::Time begin, std::int64_t copies) {
-  if (flows_) return begin + cluster_.link.overhead + times(copies, flows_->latency(message));
-  return message.event_class == EventClass::kMessageReceived
-             ? network_.deliver_directly(begin, message.size(), copies)
-             : network_.depart(message.source, begin, message.size(), copies);
-}
-
-void Engine::transfer(NodeId from, NodeId to, Tag tag, base::Bytes size) {
-  Send intent;
-  intent.to = to;
-  intent.tag = tag;
-  if (!time_exhausted_) send(from, intent, size);
-}
-
-void Engine::send(NodeId id, const Send& intent, base::Bytes size) {
-  const auto size_bytes = static_cast<std::uint64_t>(size.count);
-  CONSIM_ASSERT(size_bytes >> kSizeBits == 0, id, intent.to, size.count);
-  NodeAccount& node = at(id);
-  const bool is_direct = cluster_.link.sharing == Sharing::kNone;
-  Event message{.target = intent.to, .source = id, .sequence = node.sequence, .tag = intent.tag};
-  set_fields(message, size_bytes,
-             is_direct ? EventClass::kMessageReceived : EventClass::kPacketArrived, intent.kind);
-  const Loss& loss = cluster_.loss;
-  const std::int64_t copies = sim::copies(loss, cluster_.seed, place_of(message));
-  // The sender can be offline at the start of the run, or in a call of transfer().
-  base::Time begin = outages_.any() ? outages_.back(id, now_) : now_;
-  const base::Duration offline = begin - now_;
-  if (intent.expires) [[unlikely]] {
-    const std::optional<base::Time> turn = turn_of(message, begin, copies);
-    if (!turn) return;
-    begin = *turn;
-  }
-  const base::Time ready =
-      dispatch_ ? dispatch_->ready({id, intent.to, size}, begin, intent.repeats) : begin;
-  message.time = arrival(message, ready, copies);
-  if (loss.probability > 0)
-    message.time += failures(loss, cluster_.seed, place_of(message)) * loss.timeout;
-  const std::int64_t bytes = copies * size.count;
-  if (!reaches(message.time)) return;
-  ++node.sequence;
-  node.begin_traffic(now_);
-  at(intent.to).begin_traffic(now_);
-  node.bytes_sent += cluster_.fabric.is_store ? upload(message, intent.repeats) : bytes;
-  bytes_sent_ += bytes;
-  ++messages_;
-  if (swarm_ && !is_lost(message)) message.version = swarm_->share(id, intent.variables);
-  if (activities_ != nullptr) activities_->sends(message, now_);
-  if (path_ != nullptr) path_->sends(message, offline, ready - begin);
-  queue_.push(message);
+  if (reaches(now_ + delay)) schedule_own(id, now_ + delay, {step, 0}, EventClass::kWakeUp);
 }
 
 void Engine::join(NodeId id, const Join& intent) {
@@ -419,12 +312,7 @@ void Engine::join(NodeId id, const Join& intent) {
       collectives_.join({id, version, outbox_.group(intent)}, intent, now_, outages_);
   if (started) begin(*started);
   if (grace_end && reaches(*grace_end))
-    schedule(Event{.time = *grace_end,
-                   .target = id,
-                   .source = id,
-                   .sequence = at(id).sequence++,
-                   .tag = intent.tag,
-                   .event_class = EventClass::kGraceOver});
+    schedule_own(id, *grace_end, intent.tag, EventClass::kGraceOver);
 }
 
 void Engine::end_grace(const Event& event) {

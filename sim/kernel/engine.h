@@ -14,6 +14,10 @@
 // postponed, except for the collectives of a phase with a quorum, and a lost message arrives
 // without a version (sim/cluster/nodes/disturbances.h).
 //
+// A synchronous message waits for its receiver (rendezvous.h), and may be sent in buckets
+// (buckets.h). Every message then pays its sender's work (dispatch.h), the network, and NCCL's costs
+// if that is the cluster's library (sim/cluster/nccl_sends.h).
+//
 // Simulated time does not depend on tensor computations: without a Swarm (`nullptr`), the same
 // events happen at the same times.
 //
@@ -46,7 +50,7 @@
 // sends fewer than 2^63 bytes.
 //
 // Complexity: amortized O(1) per event, except for messages that flow through a fabric (flows.h).
-// Memory: about 72 bytes per node, plus the pending events.
+// Memory: about 112 bytes per node, plus the pending events.
 #pragma once
 
 #include <atomic>
@@ -60,12 +64,16 @@
 #include "base/hash.h"
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/group_cost.h"
+#include "sim/cluster/nccl_sends.h"
 #include "sim/kernel/algorithm.h"
+#include "sim/kernel/buckets.h"
 #include "sim/kernel/collectives.h"
+#include "sim/kernel/connections.h"
 #include "sim/kernel/dispatch.h"
 #include "sim/kernel/event_queue.h"
 #include "sim/kernel/message_flows.h"
 #include "sim/kernel/node_account.h"
+#include "sim/kernel/rendezvous.h"
 #include "sim/kernel/send_queues.h"
 
 namespace consim::sim {
@@ -126,7 +134,9 @@ class Engine {
   void occupy(NodeId node, std::uint32_t step, base::Duration work);
   /// Gives an idle node ComputeDone after `delay`, or when it is next online.
   void wake(NodeId node, base::Duration delay, std::uint32_t step = 0);
-  void transfer(NodeId from, NodeId to, Tag tag, base::Bytes size);
+  /// Starts a message whose receiver is ready. If NCCL sends it, `nccl_ranks` is the size of the
+  /// communicator.
+  void transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, int nccl_ranks = 0);
   /// Runs a collective once it is `earliest` and all nodes are online, and returns its end. Each
   /// node has its own tag.
   base::Time run_collective(std::span<const NodeId> nodes, std::span<const Tag> tags,
@@ -159,7 +169,10 @@ class Engine {
     archive.since(10, has_kinds);
     archive.since(12, send_queues_);
     if (flows_) archive(*flows_);
-    if (dispatch_) archive(*dispatch_);
+    if (dispatch_)
+      archive.since(cluster_.link.host_bandwidth || cluster_.fabric.is_store ? 0 : 16, *dispatch_);
+    if constexpr (Archive::kLoading) is_legacy_ = true;
+    archive.since(16, is_legacy_, rendezvous_, connections_, buckets_);
     if (!has_kinds) restore_kinds();
     if constexpr (Archive::kLoading) check_loaded();
   }
@@ -180,15 +193,10 @@ class Engine {
   void prefetch(const Event& event) const;
   void handle(const Event& event);
   void execute_intents(NodeId node);
-  void schedule(const Event& event, base::Duration offline = {});
+  void schedule_own(NodeId node, base::Time time, Tag tag, EventClass event_class,
+                    base::Duration offline = {});
   void begin_step(NodeId node, std::uint32_t step);
   void compute(NodeId node, Compute intent);
-  base::Bytes size_of(NodeId node, const Send& intent) const;
-  std::optional<base::Time> turn_of(Event message, base::Time begin, std::int64_t copies);
-  std::int64_t upload(const Event& message, bool repeats);
-  base::Time arrival(const Event& message, base::Time begin, std::int64_t copies);
-  void send(NodeId node, const Send& intent) { send(node, intent, size_of(node, intent)); }
-  void send(NodeId node, const Send& intent, base::Bytes size);
   void join(NodeId node, const Join& intent);
   void end_grace(const Event& event);
   void begin(const Collectives::Started& collective);
@@ -199,14 +207,19 @@ class Engine {
   void end_step(NodeId node, EndStep intent);
   void restore_kinds();
   void check_loaded() const;
-  void packet_arrived(const Event& event);
-  void message_received(const Event& event);
-  bool reaches(base::Time time);
-  bool is_lost(const Event& message) const;
+  /// Whether `time` is within the clock's range. If not, the run ends.
+  bool reaches(base::Time time) {
+    if (EventQueue::reaches(time)) [[likely]]
+      return true;
+    time_exhausted_ = pause_ = true;
+    return false;
+  }
+  /// Returns the earliest time from now on at which the node is online.
+  base::Time online(NodeId node) { return outages_.any() ? outages_.back(node, now_) : now_; }
   bool reaches_offline_node(const Event& event) const;
   bool is_discarded(const Event& event) const;
   void discard_gradient(NodeId node, std::uint32_t step);
-  void postpone(const Event& event, base::Time time);
+  void postpone(const Event& event, base::Time time, Cause cause);
   Outcome stopped() const;
   bool unreachable() const { return decided_.any && !decided_.decision.reached; }
   /// Whether this is an asynchronous run that has completed all its steps.
@@ -214,6 +227,35 @@ class Engine {
   bool first_has_ended() const;
   void report_ended();
   NodeAccount& at(NodeId node) { return nodes_[static_cast<std::size_t>(node)]; }
+
+  // Messages (engine_messages.cpp).
+  bool is_lost(const Event& message) const;
+  std::int64_t copies_of(const Event& message) const;
+  base::Bytes size_of(NodeId node, const Send& intent) const;
+  base::Duration latency_of(const Event& message) {
+    return flows_ ? flows_->latency(message) : cluster_.link.latency;
+  }
+  base::Bandwidth rate_of(const Event& message);
+  SendCost library_cost(const Event& message, int nccl_ranks);
+  std::optional<base::Time> turn_of(const Event& message);
+  void upload(const Event& message);
+  void send(NodeId node, const Send& intent);
+  void offer(const Event& message, std::uint32_t bucket);
+  void post(NodeId node, Rendezvous::Turn turn);
+  Buckets& buckets_of(NodeId node) { return buckets_[static_cast<std::size_t>(node)]; }
+  void begin_buckets(NodeId node, const Overlap& what);
+  void schedule_bucket(NodeId node);
+  void send_bucket(NodeId node);
+  void bucket_ready(const Event& event);
+  base::Bytes finish_buckets(NodeId node, Tag tag);
+  void limit(const Event& message, base::Time ready, const SendCost& cost);
+  void depart(Event message, int nccl_ranks);
+  void enter_network(Event& message, base::Time begin, std::int64_t copies);
+  void packet_arrived(Event message);
+  void message_received(const Event& message);
+  void deliver(const Event& message);
+  void complete(NodeId node);
+  void deliver_deferred(NodeId node);
 
   const Cluster& cluster_;
   const Members members_;
@@ -226,6 +268,10 @@ class Engine {
   MessageSizes sizes_;
   std::uint32_t steps_;  ///< total number of logical steps
   bool asynchronous_;    ///< cached Algorithm::asynchronous()
+  int nccl_ranks_;       ///< 0 unless NCCL sends the algorithm's messages
+  /// Whether the run began before checkpoint format 16. It then continues as it began: messages
+  /// leave at once and whole, without NCCL's costs.
+  bool is_legacy_ = false;
 
   EventQueue queue_;
   Network network_;
@@ -235,6 +281,10 @@ class Engine {
   std::vector<NodeAccount> nodes_;
   Collectives collectives_;
   SendQueues send_queues_;
+  Rendezvous rendezvous_;
+  Connections connections_;
+  std::vector<Buckets> buckets_;  ///< by node; empty without Cluster::bucket
+  std::vector<Event> deferred_;   ///< scratch
   /// For each step from first_open_step_ on, the number of nodes that have ended it. In an
   /// asynchronous run, the number of local steps completed in the first open logical step.
   std::vector<std::int64_t> open_steps_;

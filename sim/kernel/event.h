@@ -59,7 +59,8 @@ struct EventKindScope {
     kWelcome,      ///< a message with the parameters for a node that joins the run; never dropped
     kClientModel,  ///< a message with the model for a newly sampled client
     kQuorum,       ///< an average with a quorum
-    kLast = kQuorum
+    kBucket,       ///< internal to the engine: a bucket of a message, other than the last
+    kLast = kBucket
   };
 };
 using EventKind = EventKindScope::Value;
@@ -73,7 +74,9 @@ struct EventClassScope {
     kComputeDone,
     kGraceOver,  ///< internal to the engine: the grace period of a quorum average ends
     kWakeUp,     ///< see Engine::wake
-    kLast = kWakeUp
+    kSendsDone,  ///< internal: a node's messages have arrived while it was offline
+    kBucketReady,  ///< internal: the backward pass has produced a bucket (buckets.h)
+    kLast = kBucketReady
   };
 };
 using EventClass = EventClassScope::Value;
@@ -113,13 +116,14 @@ struct Event {
   VersionId version = kNoVersion;            ///< contents of a message or result of a collective
   Tag tag = {};                              ///< compute events use only the step
   std::uint64_t size_bytes : kSizeBits = 0;  ///< message size
-  EventClass event_class : 4 = EventClass::kComputeDone;
-  EventKind kind : 4 = EventKind::kPlain;
+  EventClass event_class : 3 = EventClass::kComputeDone;
+  bool is_matched : 1 = false;  ///< whether the message starts only when its receiver is ready
+  EventKind kind : 3 = EventKind::kPlain;
+  bool is_awaited : 1 = false;  ///< whether its sender's round waits for it (rendezvous.h)
 
   base::Bytes size() const { return {static_cast<std::int64_t>(size_bytes)}; }
   void check_loaded() const {
     base::require_loaded(time >= base::kStart && time < base::kEndOfTime, "invalid event time");
-    base::require_loaded(event_class <= EventClass::kLast, "invalid event class");
     base::require_loaded(kind <= EventKind::kLast, "invalid event kind");
   }
   bool operator==(const Event&) const = default;
@@ -162,6 +166,8 @@ inline Payload payload(const Event& event) {
       return ComputeDone{event.tag.step};
     case EventClass::kPacketArrived:
     case EventClass::kGraceOver:
+    case EventClass::kSendsDone:
+    case EventClass::kBucketReady:
       break;
   }
   CONSIM_ASSERT(false, to_string(event));

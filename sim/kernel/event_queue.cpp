@@ -151,6 +151,10 @@ std::string what(const Event& event) {
       return tagged("collective");
     case EventClass::kWakeUp:
       return "wake-up";
+    case EventClass::kSendsDone:
+      return "sends done";
+    case EventClass::kBucketReady:
+      return tagged("bucket");
     case EventClass::kGraceOver:
       return tagged("grace over");
     case EventClass::kComputeDone:

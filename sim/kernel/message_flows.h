@@ -31,7 +31,9 @@ class MessageFlows {
         flows_(cluster.fabric),
         connections_(static_cast<std::size_t>(cluster.nodes)) {}
 
-  base::Duration latency(const Event& message) { return flows_.route(hosts_of(message)).latency; }
+  /// Returns the message's route, which is valid until the next call.
+  const Route& route(const Event& message) { return flows_.route(hosts_of(message)); }
+  base::Duration latency(const Event& message) { return route(message).latency; }
   /// Returns the rate of the message on an otherwise idle fabric; infinite within a host.
   base::Bandwidth bandwidth(const Event& message);
   void begin(const Event& message);

@@ -16,6 +16,7 @@
 
 #include <cstdint>
 #include <initializer_list>
+#include <optional>
 #include <span>
 #include <utility>
 #include <variant>
@@ -111,7 +112,10 @@ struct Send {
   bool expires = false;
   /// Whether it has the content of the node's previous message, so that a store needs no upload.
   bool repeats = false;
-  /// Compares the messages themselves, and therefore ignores `repeats`.
+  /// Whether it starts only when the receiver has called Outbox::receive for its tag or a later
+  /// one, and the sender gets no synchronous message until it has arrived (rendezvous.h).
+  bool is_synchronous = false;
+  /// Compares the messages themselves, and therefore ignores `repeats` and `is_synchronous`.
   bool operator==(const Send& other) const {
     return to == other.to && tag == other.tag && variables == other.variables &&
            numbers == other.numbers && parts == other.parts && kind == other.kind &&
@@ -161,6 +165,14 @@ struct EndStep {
   std::uint32_t rounds = 0;
   std::uint32_t tests = 0;
   bool operator==(const EndStep&) const = default;
+};
+
+/// Announces the synchronous messages that will follow the gradient that is being computed, so that
+/// they can be sent in buckets during the backward pass (sim/kernel/buckets.h).
+struct Overlap {
+  Tag tag;
+  VariableSet variables = kModel;
+  std::uint32_t first = 0, count = 0;  ///< the receivers, set by the Outbox
 };
 
 using Intent = std::variant<Compute, Apply, Send, Combine, Aggregate, Drop, Compress, Map, Forget,
@@ -217,6 +229,14 @@ class Outbox {
     send(Send{to, tag, variables, numbers});
   }
   void send(const Send& intent) { intents_.emplace_back(intent); }
+  /// Posts the node's receives for the synchronous messages up to this tag.
+  void receive(Tag tag) { posted_ = tag; }
+  /// Must follow `compute`. All nodes of the round must announce it, even those without receivers.
+  void overlap(Tag tag, VariableSet variables, std::span<const NodeId> receivers) {
+    overlap_ = {tag, variables, static_cast<std::uint32_t>(groups_.size()),
+                static_cast<std::uint32_t>(receivers.size())};
+    groups_.insert(groups_.end(), receivers.begin(), receivers.end());
+  }
   /// Joins a collective among `group`, or by default among all members of the tag's step. A group
   /// lists its nodes in ascending order, including this one. It can't have a quorum or be measured.
   void join(Join intent, std::span<const NodeId> group = {}) {
@@ -242,6 +262,11 @@ class Outbox {
   std::span<const NodeId> group(const Join& join) const {
     return std::span(groups_).subspan(join.first, join.count);
   }
+  const std::optional<Tag>& posted() const { return posted_; }
+  const std::optional<Overlap>& overlap() const { return overlap_; }
+  std::span<const NodeId> receivers(const Overlap& overlap) const {
+    return std::span(groups_).subspan(overlap.first, overlap.count);
+  }
   const FunctionCall& function(const CallTensorFunction& call) const {
     return functions_[call.function];
   }
@@ -250,6 +275,8 @@ class Outbox {
     intents_.clear();
     terms_.clear();
     groups_.clear();
+    posted_.reset();
+    overlap_.reset();
   }
 
  private:
@@ -264,6 +291,8 @@ class Outbox {
   std::vector<Term> terms_;
   std::vector<NodeId> groups_;
   std::vector<FunctionCall> functions_;
+  std::optional<Tag> posted_;
+  std::optional<Overlap> overlap_;
 };
 
 }  // namespace consim::sim

@@ -156,7 +156,7 @@ void Replay::start_messages() {
   });
   for (const auto& [from, step, send, last] : std::exchange(matched_, {})) {
     act_for(last);
-    engine_.transfer(from, send.to, {step, send.request}, send.size);
+    engine_.transfer(from, send.to, {step, send.request}, send.size, send.nccl_ranks);
   }
 }
 

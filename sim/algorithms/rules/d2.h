@@ -34,6 +34,7 @@ class D2 final : public Rule {
   VariableSet variables() const override { return correction_; }
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override;
   void adapt(const RuleStep& step, Outbox& outbox) const override;
+  bool adapts_by_layer() const override { return true; }
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
 
  private:

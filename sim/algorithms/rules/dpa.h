@@ -65,6 +65,7 @@ class Dpa final : public Rule {
   bool needs_new_statistics() const override { return true; }
   void prepare(const RuleStep& step, Outbox& outbox) const override;
   void adapt(const RuleStep& step, Outbox& outbox) const override;
+  bool adapts_by_layer() const override { return true; }
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
 
  private:

@@ -33,6 +33,7 @@ class Dsgd final : public Rule {
   explicit Dsgd(Order order = Order::kAdaptThenCombine) : order_(order) {}
   std::vector<Exchange> exchanges(const StepKind&) const override { return {{.order = order_}}; }
   void adapt(const RuleStep&, Outbox& outbox) const override { outbox.apply(); }
+  bool adapts_by_layer() const override { return true; }
 
  private:
   Order order_;

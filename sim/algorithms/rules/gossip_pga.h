@@ -36,6 +36,7 @@ class GossipPga final : public Rule {
     return {{.exact = kind.periodic}};
   }
   void adapt(const RuleStep&, Outbox& outbox) const override { outbox.apply(); }
+  bool adapts_by_layer() const override { return true; }
 
  private:
   std::uint32_t period_;

@@ -51,6 +51,7 @@ class GradientTracking final : public Rule {
     return check_doubly_stochastic(topology);
   }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
+  bool adapts_by_layer() const override { return true; }
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
 
  private:

@@ -44,6 +44,7 @@ class QgDsgdm final : public Rule {
     return check_no_momentum(optimizer);
   }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
+  bool adapts_by_layer() const override { return true; }
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
 
  private:

@@ -34,6 +34,7 @@ class RobustDsgd final : public Rule {
 
   Mixing mixing() const override { return aggregation_; }
   void adapt(const RuleStep&, Outbox& outbox) const override { outbox.apply(); }
+  bool adapts_by_layer() const override { return true; }
 
  private:
   Aggregation aggregation_;

@@ -38,6 +38,7 @@ class Sgp final : public Rule {
   Mixing mixing() const override { return PushSum{}; }
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override;
   void adapt(const RuleStep& step, Outbox& outbox) const override;
+  bool adapts_by_layer() const override { return true; }
 
  private:
   Order order_;

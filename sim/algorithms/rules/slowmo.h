@@ -51,6 +51,7 @@ class SlowMo final : public Rule {
   std::vector<Exchange> exchanges(const StepKind& kind) const override;
   bool needs_new_statistics() const override { return true; }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
+  bool adapts_by_layer() const override { return true; }
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
 
  private:

@@ -1,29 +1,37 @@
 // The link model, which determines when a message arrives.
 //
-// It is an α-β model, for m bytes, latency α, bandwidth B and sender overhead o per message:
+// It is an α-β model, for m bytes, latency α and bandwidth B. The sender's overhead comes first,
+// and is the same for every kind of sharing (sim/kernel/dispatch.h).
 //
-//   Sharing::kNone   delivered at now + o + α + m/B; there is no contention between messages.
-//   Sharing::kNic    each node has one full-duplex port. A sender's messages leave one after
-//                    another, each occupying the port for o + m/B. The first byte (the head) leaves
-//                    after o and reaches the receiver α later. The receiver's port serves messages
-//                    in order of their heads' arrival, for m/B each. Between idle nodes this takes
-//                    o + α + m/B; a round on a ring with two neighbors and o = 0 takes α + 2m/B.
+//   Sharing::kNone   delivered at now + α + m/B; there is no contention between messages.
+//   Sharing::kNic    each node has one full-duplex port, which a message occupies for m/B in each
+//                    of its two nodes. Between idle nodes it takes α + m/B.
 //   Sharing::kFlows  concurrent messages share the links of a fabric (flows.h).
 //
-// A message that is retransmitted after loss takes the latency and m/B once per copy. The copies
-// occupy the sender's port back to back, but only the last one occupies the receiver's port.
+// With kNic, messages whose receivers expect them get a schedule without collisions. One exists for
+// every graph, by König's theorem on edge colorings: if the busiest port has δ messages, a round
+// takes α + δm/B. So the two ports serve their messages independently, each in the order of
+// starting, and a message arrives when both have served it.
+//
+// Other messages have no common schedule. They leave one after another, and the receiver's port
+// serves them in the order in which their first bytes (heads) arrive.
+//
+// A message that is retransmitted after loss takes the latency and m/B once per copy. Without a
+// schedule, only the last copy occupies the receiver's port.
 //
 // m/B is rounded once, to the nearest nanosecond.
 //
 //   Network network({.latency = α, .bandwidth = B, .sharing = Sharing::kNic}, n);
-//   Time head = network.depart(i, now, size);     // kNic: schedule the head's arrival;
-//   Time end = network.arrive(j, head, size);     // at that time: when the last byte arrives
+//   Time end = network.carry({i, j}, now, size);  // kNic, with a schedule
+//   Time head = network.depart(i, now, size);     // without one: the head arrives;
+//   Time last = network.arrive(j, head, size);    // at that time: when the last byte arrives
 //   network.deliver_directly(now, size);          // kNone
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/archive.h"
@@ -38,7 +46,7 @@ enum class Sharing : std::uint8_t { kNone, kNic, kFlows };
 struct LinkModel {
   base::Duration latency{};
   base::Bandwidth bandwidth{1e9};
-  base::Duration overhead{};
+  base::Duration overhead{};  ///< the sender's CPU time for each message, one at a time
   Sharing sharing = Sharing::kNone;
   /// Rate at which a sender serializes and copies its messages, one at a time, before they leave.
   std::optional<base::Bandwidth> host_bandwidth = {};
@@ -63,14 +71,25 @@ class Network {
   /// For kNone: returns the arrival time of a message sent now. Requires copies >= 1, as does
   /// depart.
   base::Time deliver_directly(base::Time now, base::Bytes size, std::int64_t copies = 1) {
-    return now + link_.overhead + times(copies, link_.latency) + times(copies, transmission(size));
+    return now + times(copies, link_.latency) + times(copies, transmission(size));
+  }
+  /// For kNic: occupies both ports, and returns the arrival time of the last byte. Calls must be in
+  /// the order of `now`.
+  base::Time carry(std::pair<base::NodeId, base::NodeId> nodes, base::Time now, base::Bytes size,
+                   std::int64_t copies = 1) {
+    const base::Duration busy = times(copies, transmission(size));
+    base::Time& out = ports_[static_cast<std::size_t>(nodes.first)].egress_free;
+    base::Time& in = ports_[static_cast<std::size_t>(nodes.second)].ingress_free;
+    out = std::max(now, out) + busy;
+    in = std::max(now + link_.latency, in) + busy;
+    return std::max(out + link_.latency, in);
   }
   /// For kNic: occupies the sender's port, and returns when the last copy's head reaches the
   /// receiver.
   base::Time depart(base::NodeId sender, base::Time now, base::Bytes size,
                     std::int64_t copies = 1) {
     base::Time& free = ports_[static_cast<std::size_t>(sender)].egress_free;
-    free = std::max(now, free) + link_.overhead + times(copies, transmission(size));
+    free = std::max(now, free) + times(copies, transmission(size));
     return free - transmission(size) + times(copies, link_.latency);
   }
   /// For kNic: occupies the receiver's port with a message whose head has just arrived, and returns

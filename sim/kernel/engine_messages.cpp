@@ -1,0 +1,309 @@
+// The way of a message through the engine:
+//
+//   send -> (waits for its receiver) -> depart -> (packet_arrived) -> message_received -> deliver
+#include <algorithm>
+#include <bit>
+#include <cstring>
+#include <utility>
+
+#include "base/check.h"
+#include "sim/kernel/critical_path.h"
+#include "sim/kernel/engine.h"
+#include "sim/learning/swarm.h"
+
+namespace consim::sim {
+namespace {
+
+struct MessageFields {
+  std::uint64_t size = 0;
+  EventClass event_class = EventClass::kPacketArrived;
+  bool is_matched = false;
+  EventKind kind = EventKind::kPlain;
+  bool is_awaited = false;
+};
+
+// Sets the bit-fields, which fill the last word. The compiler would write them one by one, and the
+// next copy of the event would then wait for those stores.
+void set_fields(Event& event, const MessageFields& fields) {
+  static_assert(std::endian::native == std::endian::little && sizeof(Event) == 40);
+  const std::uint64_t flags = std::uint64_t{fields.event_class} |
+                              std::uint64_t{fields.is_matched} << 3 |
+                              std::uint64_t{fields.kind} << 4 | std::uint64_t{fields.is_awaited} << 7;
+  const std::uint64_t word = fields.size | flags << kSizeBits;
+  std::memcpy(reinterpret_cast<std::byte*>(&event) + sizeof(Event) - sizeof word, &word,
+              sizeof word);
+}
+
+void set_class(Event& event, EventClass event_class) {
+  set_fields(event,
+             {event.size_bytes, event_class, event.is_matched, event.kind, event.is_awaited});
+}
+
+std::uint64_t checked(base::Bytes size) {
+  CONSIM_ASSERT(static_cast<std::uint64_t>(size.count) >> kSizeBits == 0, size.count);
+  return static_cast<std::uint64_t>(size.count);
+}
+
+}  // namespace
+
+inline bool Engine::is_lost(const Event& message) const {
+  return sim::is_lost(cluster_.loss, cluster_.seed, place_of(message));
+}
+
+inline std::int64_t Engine::copies_of(const Event& message) const {
+  return copies(cluster_.loss, cluster_.seed, place_of(message));
+}
+
+base::Bytes Engine::size_of(NodeId id, const Send& intent) const {
+  std::int64_t size =
+      sizes_.of(intent.variables, intent.parts).count + kBytesOfNumber * intent.numbers;
+  if (swarm_ != nullptr)
+    (intent.variables & sizes_.conditional).for_each([&](Variable variable) {
+      if (swarm_->is_zero(id, variable)) size -= sizes_.of(variable).count;
+    });
+  return {size};
+}
+
+// Returns the rate of the message on an otherwise idle network.
+base::Bandwidth Engine::rate_of(const Event& message) {
+  return flows_ ? flows_->bandwidth(message) : cluster_.link.bandwidth;
+}
+
+SendCost Engine::library_cost(const Event& message, int nccl_ranks) {
+  if (nccl_ranks == 0 || is_legacy_) return {};
+  return nccl_send_cost(cluster_, flows_ ? &flows_->route(message) : nullptr, message.size(),
+                        nccl_ranks);
+}
+
+// Returns when an expiring message leaves its sender's queue, or nothing if it is dropped.
+std::optional<base::Time> Engine::turn_of(const Event& message) {
+  const NodeId sender = message.source;
+  const base::Duration work = compute_time(cluster_, sender, message.tag.step);
+  const base::Time end = outages_.any() ? outages_.end_of(sender, now_, work) : now_ + work;
+  const base::Bandwidth rate = std::min(rate_of(message), library_cost(message, nccl_ranks_).rate);
+  base::Duration busy = times(copies_of(message), base::transfer_time(message.size(), rate));
+  if (dispatch_) busy = std::max(busy, dispatch_->work({sender, message.target, message.size()}));
+  return send_queues_.admit(sender, {online(sender), std::min(end, base::kEndOfTime)}, busy);
+}
+
+// The store sends the downloads, so a node pays only for this upload.
+void Engine::upload(const Event& message) {
+  const Transfer own{message.source, message.source, message.size()};
+  dispatch_->ready(own, std::max(message.time, online(message.source)), false);
+  if (path_ != nullptr) path_->links().add(own);
+  at(message.source).bytes_sent += own.size.count;
+  bytes_sent_ += own.size.count;
+}
+
+void Engine::transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, int nccl_ranks) {
+  if (time_exhausted_) return;
+  Event message{.time = now_, .target = to, .source = from, .tag = tag};
+  set_fields(message, {.size = checked(size), .is_matched = true});
+  if (cluster_.fabric.is_store) upload(message);
+  const bool is_nccl = cluster_.all_reduce == AllReduce::kNccl;
+  depart(message, nccl_ranks == 0 && is_nccl ? nccl_ranks_ : nccl_ranks);
+}
+
+void Engine::send(NodeId id, const Send& intent) {
+  base::Bytes size = size_of(id, intent);
+  if (!buckets_.empty() && intent.is_synchronous) [[unlikely]]
+    size.count -= finish_buckets(id, intent.tag).count;
+  const bool waits = intent.is_synchronous && !is_legacy_;
+  Event message{.time = now_, .target = intent.to, .source = id, .tag = intent.tag};
+  set_fields(message, {checked(size), EventClass::kPacketArrived, waits, intent.kind, waits});
+  if (intent.expires) [[unlikely]] {
+    const std::optional<base::Time> turn = turn_of(message);
+    if (!turn) return;
+    message.time = *turn;
+  }
+  if (cluster_.fabric.is_store && !intent.repeats) upload(message);
+  if (swarm_ && !is_lost(message)) message.version = swarm_->share(id, intent.variables);
+  if (waits)
+    offer(message, Rendezvous::Turn::kLast);
+  else
+    depart(message, nccl_ranks_);
+}
+
+inline void Engine::offer(const Event& message, std::uint32_t bucket) {
+  rendezvous_.await(message.source);
+  if (rendezvous_.has_posted(message.target, {message.tag, bucket}))
+    depart(message, nccl_ranks_);
+  else
+    rendezvous_.hold(message, bucket);
+}
+
+void Engine::post(NodeId node, Rendezvous::Turn turn) {
+  rendezvous_.post(node, turn, [&](const Event& message) {
+    if (!time_exhausted_) depart(message, nccl_ranks_);
+  });
+}
+
+void Engine::begin_buckets(NodeId node, const Overlap& what) {
+  const base::Bytes size = sizes_.of(what.variables);
+  if (buckets_.empty() || is_legacy_ || size <= cluster_.bucket) return;
+  buckets_of(node) = {cluster_, what.tag, size, compute_time(cluster_, node, what.tag.step),
+                      outbox_.receivers(what)};
+  schedule_bucket(node);
+}
+
+void Engine::schedule_bucket(NodeId node) {
+  const Buckets& buckets = buckets_of(node);
+  const base::Duration work = buckets.work_until_next();
+  const base::Time time = outages_.any() ? outages_.end_of(node, now_, work) : now_ + work;
+  if (reaches(time))
+    schedule_own(node, time, buckets.tag, EventClass::kBucketReady, time - now_ - work);
+}
+
+void Engine::send_bucket(NodeId node) {
+  Buckets& buckets = buckets_of(node);
+  post(node, {buckets.tag, ++buckets.sent});
+  for (const NodeId to : buckets.receivers) {
+    Event message{.time = now_, .target = to, .source = node, .tag = buckets.tag};
+    set_fields(message,
+               {checked(buckets.each), EventClass::kPacketArrived, true, EventKind::kBucket, true});
+    if (cluster_.fabric.is_store && to == buckets.receivers.front()) upload(message);
+    if (!time_exhausted_) offer(message, buckets.sent);
+  }
+}
+
+void Engine::bucket_ready(const Event& event) {
+  const Buckets& buckets = buckets_of(event.target);
+  if (!buckets.belong_to(event.tag) || buckets.are_sent()) return;
+  send_bucket(event.target);
+  if (!buckets.are_sent()) schedule_bucket(event.target);
+}
+
+// Sends the buckets that are ready together with the gradient, in a very short step. Returns the
+// bytes of a message of this round that buckets have carried.
+base::Bytes Engine::finish_buckets(NodeId node, Tag tag) {
+  const Buckets& buckets = buckets_of(node);
+  if (!buckets.belong_to(tag)) return {};
+  while (!buckets.are_sent()) send_bucket(node);
+  return {buckets.sent * buckets.each.count};
+}
+
+// Sets the time and the class of the message's next event. That is the arrival of its last byte if
+// it is known already, and otherwise of its first byte. Lost copies are sent first.
+inline void Engine::enter_network(Event& message, base::Time begin, std::int64_t copies) {
+  const Loss& loss = cluster_.loss;
+  const base::Duration timeouts =
+      loss.probability > 0 ? failures(loss, cluster_.seed, place_of(message)) * loss.timeout
+                           : base::Duration{};
+  const Sharing sharing = cluster_.link.sharing;
+  const bool is_prompt = begin == now_ && copies == 1 && timeouts.count() == 0;
+  const bool is_known =
+      sharing == Sharing::kNone || (sharing == Sharing::kNic && message.is_matched && is_prompt);
+  if (sharing == Sharing::kNone)
+    message.time = network_.deliver_directly(begin, message.size(), copies);
+  else if (is_known)
+    message.time = network_.carry({message.source, message.target}, begin, message.size());
+  else if (flows_ || message.is_matched)
+    message.time = begin + times(copies, latency_of(message));
+  else
+    message.time = network_.depart(message.source, begin, message.size(), copies);
+  message.time += timeouts;
+  set_class(message, is_known ? EventClass::kMessageReceived : EventClass::kPacketArrived);
+}
+
+// Adds the limits of the message's connection, if it has any.
+void Engine::limit(const Event& message, base::Time ready, const SendCost& cost) {
+  const bool is_bucket = message.is_awaited && !buckets_.empty() &&
+                         buckets_of(message.source).belong_to(message.tag);
+  const base::Bandwidth rate = rate_of(message);
+  if (!is_bucket && cost.rate >= rate) return;
+  connections_.add(message, {ready, cost.start + latency_of(message), std::min(rate, cost.rate),
+                             is_bucket, cost.rate < rate ? Cause::kTransfer : Cause::kQueueing});
+}
+
+// Starts the message, at message.time at the earliest.
+void Engine::depart(Event message, int nccl_ranks) {
+  const NodeId from = message.source, to = message.target;
+  NodeAccount& sender = at(from);
+  message.sequence = sender.sequence;
+  // The sender can be offline at the start of the run, or when its receiver arrives.
+  const base::Time back = online(from), begin = std::max(back, message.time);
+  CriticalPath::Sending sending{.offline = back - now_};
+  base::Time ready = begin;
+  if (dispatch_) [[unlikely]] {
+    const Transfer transfer{from, to, message.size()};
+    ready = dispatch_->ready(transfer, begin, cluster_.fabric.is_store);
+    sending.on_host = dispatch_->per_byte(transfer, ready - begin);
+    sending.start = std::max(ready - begin - sending.on_host - cluster_.link.overhead, {});
+  }
+  if (nccl_ranks > 0 || !buckets_.empty()) [[unlikely]] {
+    const SendCost cost = library_cost(message, nccl_ranks);
+    limit(message, ready, cost);
+    ready += cost.start;
+    sending.start += cost.start;
+  }
+  const std::int64_t copies = copies_of(message), bytes = copies * message.size().count;
+  enter_network(message, ready, copies);
+  if (!reaches(message.time)) return;
+  ++sender.sequence;
+  sender.begin_traffic(now_);
+  at(to).begin_traffic(now_);
+  if (message.kind == EventKind::kBucket) rendezvous_.await(to);
+  if (!cluster_.fabric.is_store) sender.bytes_sent += bytes;
+  bytes_sent_ += bytes;
+  ++messages_;
+  if (activities_ != nullptr) activities_->sends(message, now_);
+  if (path_ != nullptr) path_->sends(message, sending);
+  queue_.push(message);
+}
+
+void Engine::packet_arrived(Event message) {
+  if (flows_) return flows_->begin(message);
+  message.time = message.is_matched
+                     ? network_.carry({message.source, message.target}, now_ - latency_of(message),
+                                      message.size(), copies_of(message))
+                     : network_.arrive(message.target, now_, message.size());
+  if (!reaches(message.time)) return;
+  set_class(message, EventClass::kMessageReceived);
+  queue_.push(message);
+}
+
+void Engine::message_received(const Event& message) {
+  if (activities_ != nullptr) activities_->receives(message);
+  NodeAccount& receiver = at(message.target);
+  receiver.end_traffic(now_);
+  if (!is_lost(message)) receiver.bytes_received += message.size().count;
+  at(message.source).end_traffic(now_);
+  if (!message.is_awaited) return deliver(message);
+  if (message.kind == EventKind::kBucket)
+    complete(message.target);
+  else if (rendezvous_.awaits(message.target))
+    rendezvous_.defer(message);
+  else
+    deliver(message);
+  complete(message.source);
+}
+
+inline void Engine::deliver(const Event& message) {
+  if (asynchronous_ && is_lost(message)) return;  // no node waits for it
+  algorithm_.on(message.target,
+                MessageReceived{message.tag, message.size(), message.version, message.source,
+                                message.kind},
+                outbox_);
+  execute_intents(message.target);
+}
+
+inline void Engine::complete(NodeId node) {
+  if (!rendezvous_.complete(node)) return;
+  if (online(node) > now_)
+    schedule_own(node, now_, {}, EventClass::kSendsDone);
+  else
+    deliver_deferred(node);
+}
+
+// The algorithm may respond with messages of its own, so the deferred ones are taken out first.
+void Engine::deliver_deferred(NodeId node) {
+  deferred_.clear();
+  rendezvous_.take_deferred(node, [&](const Event& message) { deferred_.push_back(message); });
+  for (const Event& message : deferred_)
+    if (rendezvous_.awaits(node) || time_exhausted_)
+      rendezvous_.defer(message);
+    else
+      deliver(message);
+}
+
+}  // namespace consim::sim
