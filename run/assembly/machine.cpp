@@ -14,6 +14,7 @@
 #include "run/assembly/network.h"
 #include "run/assembly/ordered_tests.h"
 #include "scenarios/config/scenario.h"
+#include "sim/cluster/client_speeds.h"
 #include "sim/cluster/nodes/profiles.h"
 #include "sim/learning/learner/custom_optimizer.h"
 #include "sim/results/reader.h"
@@ -243,9 +244,14 @@ sim::Cluster make_cluster(const Scenario& scenario, const sim::StepWork& work,
   cluster.nodes = nodes(scenario.topology);
   cluster.seed = scenario.seed;
   cluster.message_size = scenario.cluster.message_size.value_or(message);
-  cluster.step_time = step_times(scenario, work);
+  if (const auto& speeds = scenario.cluster.client_speeds)
+    cluster.speeds = std::make_shared<sim::ClientSpeeds>(
+        draw_speeds(speeds->merged(), clients(scenario), scenario.seed));
+  const bool of_clients = scenario.cluster.has_client_steps();
+  cluster.step_time = of_clients ? cluster.speeds->step_time : step_times(scenario, work);
+  if (of_clients) cluster.step_time.resize(static_cast<std::size_t>(cluster.nodes));
   const std::optional<StepTimeConfig>& given = scenario.cluster.step_time;
-  const bool spread = given && !std::holds_alternative<sim::Constant>(given->spread);
+  const bool spread = !of_clients && given && !std::holds_alternative<sim::Constant>(given->spread);
   cluster.jitter = spread ? given->spread : scenario.cluster.jitter;
   cluster.outages = scenario.cluster.outages;
   cluster.last_micro_batch = share_of_last_micro_batch(scenario.workload);

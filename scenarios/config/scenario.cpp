@@ -236,7 +236,8 @@ std::string prefix_text(std::size_t phase, const Scenario& scenario) {
 }
 
 bool needs_learner(const Scenario& scenario) {
-  return !scenario.run.timing_only || !scenario.cluster.step_time ||
+  return !scenario.run.timing_only ||
+         !(scenario.cluster.step_time || scenario.cluster.has_client_steps()) ||
          !scenario.cluster.message_size || !steps_per_epoch(scenario) ||
          !scenario.cluster.client_state.tensors.empty();
 }

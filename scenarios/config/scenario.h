@@ -35,6 +35,7 @@
 #include "sim/algorithms/control.h"
 #include "sim/algorithms/list.h"
 #include "sim/algorithms/round.h"
+#include "sim/cluster/client_config.h"
 #include "sim/cluster/collective.h"
 #include "sim/cluster/fabrics/fabric_kinds.h"
 #include "sim/cluster/fabrics/network.h"
@@ -139,7 +140,11 @@ struct ClusterConfig {
   NetworkConfig network;
   sim::PrivateState client_state = {};
   std::vector<std::vector<int>> participants = {};  ///< by round and node; empty: sampled
+  std::optional<sim::ClientSpeedsConfig> client_speeds = {};
   bool operator==(const ClusterConfig&) const = default;
+
+  bool has_client_steps() const { return client_speeds && client_speeds->has_step_time(); }
+  bool has_client_links() const { return client_speeds && client_speeds->has_links(); }
 };
 
 // The [workload] table: the model and the dataset.

@@ -27,6 +27,7 @@ class ClusterContradictions : private Inspection {
     check_messages();
     check_clients();
     check_participants();
+    check_client_speeds();
     check_precision();
     check_network();
     check_fabric();
@@ -157,6 +158,31 @@ class ClusterContradictions : private Inspection {
         return add(key, fmt::format("there is no client {}", sorted.back()),
                    fmt::format("expected 0 to {}", clients(scenario_) - 1));
     }
+  }
+
+  void check_client_speeds() const {
+    const std::string table = "cluster.client_speeds";
+    const ClusterConfig& cluster = scenario_.cluster;
+    if (!cluster.client_speeds || !sound({table, "cluster.clients", "topology"})) return;
+    const int all = clients(scenario_);
+    const auto check = [&](const char* key, const auto& given) {
+      if (const auto count = std::ssize(given.values);
+          count > 1 && count != all && std::holds_alternative<sim::Constant>(given.spread))
+        add(table + key, fmt::format("found a list of {} for {} clients", count, all),
+            "expected one for each of cluster.clients, or a single value for all");
+    };
+    const sim::ClientProperties& keys = cluster.client_speeds->keys;
+    check(".step_time", keys.step_time);
+    check(".latency", keys.latency);
+    check(".download", keys.download);
+    check(".upload", keys.upload);
+    if (const int rows = cluster.client_speeds->rows; cluster.client_speeds->table && rows != all)
+      add(table + ".table", fmt::format("found {} rows for {} clients", rows, all),
+          "expected one for each of cluster.clients");
+    if (cluster.has_client_links() && cluster.network.sharing == sim::Sharing::kFlows)
+      add(table, "has latencies or bandwidths, but the links of a fabric belong to the nodes",
+          "expected cluster.network.sharing = \"nic\" or \"none\", without a fabric, servers, port "
+          "or upload");
   }
 
   void check_precision() const {

@@ -443,6 +443,11 @@ Fields<ClusterConfig> client_keys() {
             .doc = "the clients of each round, instead of sampled ones: for each round, a list "
                    "with the client of each node; it is repeated if the run has more rounds",
             .default_text = "sampled uniformly"})
+      .add(&ClusterConfig::client_speeds,
+           optional(sim::ClientSpeedsConfig::format(), "speeds belong to the nodes"),
+           {.name = "client_speeds",
+            .doc = "step times and links that belong to the clients, and follow them from node to "
+                   "node"})
       .add(&ClusterConfig::client_state, sim::PrivateState::format(),
            {.name = "client_state",
             .doc = "the part of the model that belongs to each client, as in FedBN or FedPer; with "

@@ -31,6 +31,7 @@ const char* why_not_for_scripts(std::string_view key) {
        {"cluster.members", "has a fixed set of ranks"},
        {"cluster.attackers", "decides what its ranks send"},
        {"cluster.clients", "samples its own clients"},
+       {"cluster.client_speeds", "samples its own clients"},
        {"cluster.client_state", "keeps its own state"},
        {"cluster.network.bucket", "sets bucket_cap_mb of DistributedDataParallel"},
        {"cluster.network.server_bandwidth", "can make one of its ranks a server"},

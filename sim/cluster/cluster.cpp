@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "sim/cluster/client_speeds.h"
 #include "sim/cluster/fabrics/network.h"
 #include "sim/cluster/resends.h"
 
@@ -16,7 +17,9 @@ constexpr base::Duration kForever = base::kEndOfTime.time_since_epoch();
 
 base::Duration compute_time(const Cluster& cluster, base::NodeId node, std::uint32_t step) {
   const auto index = cluster.step_time.size() == 1 ? 0 : static_cast<std::size_t>(node);
-  const base::Duration nominal = cluster.step_time[index];
+  base::Duration nominal = cluster.step_time[index];
+  if (cluster.speeds && !cluster.speeds->step_time.empty()) [[unlikely]]
+    nominal = cluster.speeds->step_time[static_cast<std::size_t>(client_on(cluster, node, step))];
   if (std::holds_alternative<Constant>(cluster.jitter)) return std::min(nominal, kForever);
   const double factor = draw(cluster.jitter, cluster.seed, node, step);
   const double drawn = static_cast<double>(nominal.count()) * factor;

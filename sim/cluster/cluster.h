@@ -5,7 +5,9 @@
 //   compute_time(cluster, node, step);       // nominal time × jitter factor, rounded once
 #pragma once
 
+#include <functional>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -29,6 +31,8 @@ struct NcclNetwork {
   int gpus = 1, ports = 1;       ///< of a server
   NcclTransport transport = {};  ///< of the link between hosts
 };
+
+struct ClientSpeeds;
 
 struct Cluster {
   int nodes = 1;
@@ -55,13 +59,22 @@ struct Cluster {
   /// Bandwidth of a server that replaces the all-reduce in exact averages (server_cost).
   std::optional<base::Bandwidth> server_bandwidth = {};
   std::optional<NcclNetwork> nccl = {};  ///< empty if it equals `link` and `fabric`
+  /// Step times and links that belong to clients, and replace those above (client_speeds.h).
+  std::shared_ptr<const ClientSpeeds> speeds = {};
+  /// Returns the client that a node runs in a step. Null if node i runs client i.
+  std::function<base::NodeId(base::NodeId, std::int64_t)> client = {};
 };
+
+inline base::NodeId client_on(const Cluster& cluster, base::NodeId node, std::int64_t step) {
+  return cluster.client ? cluster.client(node, step) : node;
+}
 
 /// Returns the cluster with the link and the fabric of NCCL's collectives.
 Cluster as_nccl(Cluster cluster);
 
 /// Returns the compute time of local step `step` on `node`: round(nominal · factor(seed, node,
-/// step)), capped at the clock's range (base::kEndOfTime).
+/// step)), capped at the clock's range (base::kEndOfTime). The nominal time is that of the node's
+/// client, if it has one.
 base::Duration compute_time(const Cluster& cluster, base::NodeId node, std::uint32_t step);
 
 /// Returns the cluster restricted to `nodes`, to compute the cost of collectives among them.

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/errors.h"
+#include "sim/cluster/client_speeds.h"
 #include "sim/cluster/network_cost.h"
 
 namespace consim::sim {
@@ -28,6 +29,8 @@ Collectives::Progress Collectives::join(const Contribution& from, const Join& wh
     found->weights.resize(found->versions.size(), 1);
     found->weights[place] = what.weight;
   }
+  if (server_ && what.operand == Operand::kAverage && group.empty())
+    return upload(node, *found, now, outages);
   const std::int64_t all = group.empty() ? members_.count(what.tag.step) : std::ssize(group);
   if (++found->joined == all && (what.quorum == 0 || free_at(group) <= now))
     return {.started = start(found, now, outages)};
@@ -58,15 +61,66 @@ std::optional<Collectives::Started> Collectives::end_grace(Tag tag, base::Time n
   return start(found, now, outages);
 }
 
-Collectives::Started Collectives::start(std::vector<Open>::iterator found, base::Time now,
-                                        Outages& outages) {
-  const auto& [what, group, versions, weights, joined] = *found;
+Collectives::Progress Collectives::upload(NodeId node, const Open& average, base::Time now,
+                                          Outages& outages) {
+  const Join& what = average.what;
+  const ServerTransfer& sent =
+      server_->upload(node, what.tag.step, outages.any() ? outages.back(node, now) : now,
+                      sizes_.of(what.variables, what.parts));
+  Progress progress{.grace_end = sent.end()};
+  server_->download(node, what.tag.step).add_rest(progress.delays, node, now);
+  base::Time ready = now;
+  for (const Delay& delay : progress.delays) ready += delay.duration;
+  progress.delays.push_back({Cause::kOutage, node, node, sent.begin - ready});
+  sent.add_rest(progress.delays, node, now);
+  return progress;
+}
+
+// An upload that begins later may still delay the others, or complete the quorum earlier. It has
+// its own check, at the earliest time at which it can arrive.
+Collectives::Progress Collectives::check_uploads(Tag tag, base::Time now) {
+  const auto found = std::ranges::find_if(open_, [&](const Open& one) {
+    return one.what.tag == tag && one.what.operand == Operand::kAverage;
+  });
+  if (found == open_.end()) return {};
+  const Join& what = found->what;
+  const auto closing = server_->closing({members_.count(tag.step), what.quorum, what.grace}, now);
+  if (!closing) return {};
+  if (closing->due > now) {
+    if (std::exchange(next_check_, closing->due) == closing->due) return {};
+    const base::Time queued = what.quorum == 0 ? closing->due : std::max(now, closing->quorum_met);
+    return {.grace_end = closing->due, .delays = {{Cause::kQueueing, 0, 0, queued - now}}};
+  }
+  next_check_ = base::kStart;
+  std::vector<ServerTransfer> uploads = server_->close(now);
+  std::vector<VersionId> abandoned;
+  for (std::size_t node = 0; node < uploads.size(); ++node)
+    if (uploads[node].exists() && uploads[node].end() > now)
+      abandoned.push_back(std::exchange(found->versions[node], kAbsent));
+  Started started = contributions(*found);
+  started.cost.bytes_sent = sizes_.of(what.variables, what.parts);
+  started.end = now;
+  started.abandoned = std::move(abandoned);
+  started.uploads = std::move(uploads);
+  open_.erase(found);
+  return {.started = std::move(started)};
+}
+
+Collectives::Started Collectives::contributions(const Open& collective) const {
+  const auto& [what, group, versions, weights, joined] = collective;
   Started started{what, group.empty() ? members_.at(what.tag.step) : group};
   for (std::size_t place = 0; place < versions.size(); ++place) {
     if (versions[place] == kAbsent) continue;
     started.versions.push_back(versions[place]);
     if (!weights.empty()) started.weights.push_back(weights[place]);
   }
+  return started;
+}
+
+Collectives::Started Collectives::start(std::vector<Open>::iterator found, base::Time now,
+                                        Outages& outages) {
+  const auto& [what, group, versions, weights, joined] = *found;
+  Started started = contributions(*found);
   base::Time begin = std::max(now, free_at(group));
   if (outages.any() && what.quorum == 0)
     for (const NodeId node : started.nodes) begin = std::max(begin, outages.back(node, now));
@@ -87,6 +141,7 @@ base::Time Collectives::free_at(std::span<const NodeId> group) const {
 }
 
 // Costs of named groups aren't cached, since an algorithm may draw new groups in every round.
+// Nor are those of sampled clients with their own speeds.
 CollectiveCost Collectives::cost_of(const Open& collective) {
   const Join& what = collective.what;
   const bool averages = what.operand == Operand::kAverage;
@@ -95,9 +150,13 @@ CollectiveCost Collectives::cost_of(const Open& collective) {
   const base::Bytes size = averages ? sizes_.of(what.variables, what.parts) : what.size;
   const bool is_early = averages && (what.variables & sizes_.early) == what.variables;
   const auto among = [&](const std::vector<NodeId>& nodes) {
-    const Cluster some = subcluster(cluster_, nodes);
+    const Cluster some = cluster_.speeds ? subcluster(in_step(cluster_, what.tag.step), nodes)
+                                         : subcluster(cluster_, nodes);
     if (averages && some.server_bandwidth) return server_cost(some, size);
-    return is_early ? gradient_cost(some, kind, size) : all_reduce_cost(some, kind, size);
+    CollectiveCost cost =
+        is_early ? gradient_cost(some, kind, size) : all_reduce_cost(some, kind, size);
+    if (has_client_links(cluster_)) cost.breakdown.traffic.clear();  // the run has no fabric
+    return cost;
   };
   if (averages && cluster_.server_bandwidth && !collective.group.empty())
     throw base::InputError(
@@ -105,6 +164,7 @@ CollectiveCost Collectives::cost_of(const Open& collective) {
          .what = "the algorithm averages in groups, but a server averages all nodes",
          .allowed = "remove this key, or average over all nodes"});
   if (!collective.group.empty()) return among(collective.group);
+  if (cluster_.speeds && cluster_.client) return among(members_.at(what.tag.step));
   const std::int64_t since = members_.last_change(what.tag.step);
   const auto [known, is_new] = costs_.try_emplace({kind, is_early, size, since});
   if (is_new) known->second = among(members_.at(what.tag.step));

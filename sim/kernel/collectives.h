@@ -10,6 +10,9 @@
 // cluster, and one with a quorum doesn't wait for offline nodes. The cost is that of an otherwise
 // idle network (sim/cluster/network_cost.h), even if concurrent groups share links of a fabric.
 //
+// If clients have their own speeds, an average through a server instead starts and ends when their
+// uploads have arrived (sim/cluster/server_transfers.h).
+//
 //   auto [started, grace_end] = collectives.join({node, version, group}, intent, now, outages);
 //   if (started) schedule_done(started->nodes, started->end);
 //
@@ -26,6 +29,7 @@
 #include <vector>
 
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/server_transfers.h"
 #include "sim/kernel/algorithm.h"
 
 namespace consim::sim {
@@ -44,10 +48,14 @@ class Collectives {
     std::vector<double> weights = {};      ///< one per contribution; empty if all are 1
     CollectiveCost cost = {};
     base::Time end = {};
+    std::vector<VersionId> abandoned = {};     ///< contributions whose upload came too late
+    std::vector<ServerTransfer> uploads = {};  ///< by node, with server()
   };
   struct Progress {
     std::optional<Started> started = {};
     std::optional<base::Time> grace_end = {};  ///< when to call end_grace, if the quorum is now met
+    /// With server(), grace_end is when to call check_uploads, and these delays lead up to it.
+    std::vector<Delay> delays = {};
   };
 
   /// Keeps a reference to the cluster.
@@ -57,15 +65,21 @@ class Collectives {
         sizes_(std::move(sizes)),
         free_at_(static_cast<std::size_t>(cluster.nodes), base::kStart) {
     sizes_.plain = cluster.message_size;
+    if (ServerTransfers::is_needed(cluster)) server_.emplace(cluster);
   }
 
   Progress join(const Contribution& from, const Join& what, base::Time now, Outages& outages);
   /// Starts the average with this tag, unless it has started because all nodes joined in time.
   std::optional<Started> end_grace(Tag tag, base::Time now, Outages& outages);
+  /// Returns null unless clients with their own speeds average through a server.
+  ServerTransfers* server() { return server_ ? &*server_ : nullptr; }
+  /// Starts the server's average with this tag if its uploads have arrived.
+  Progress check_uploads(Tag tag, base::Time now);
 
   template <class Archive>
   void persist(Archive& archive) {
     archive(open_);
+    if (server_) archive(*server_, next_check_);
   }
   /// Formats 8 and 9 have one end time for all nodes, which they store apart from the rest.
   template <class Archive>
@@ -97,6 +111,8 @@ class Collectives {
 
   std::vector<Open>::iterator open(const Join& what, std::span<const NodeId> group);
   Started start(std::vector<Open>::iterator found, base::Time now, Outages& outages);
+  Progress upload(NodeId node, const Open& average, base::Time now, Outages& outages);
+  Started contributions(const Open& collective) const;
   base::Time free_at(std::span<const NodeId> group) const;
   CollectiveCost cost_of(const Open& collective);
   void check_sizes() const;
@@ -108,6 +124,8 @@ class Collectives {
   std::vector<base::Time> free_at_;  ///< by node: the end of its last collective
   /// Cached costs of collectives among all members.
   std::map<std::tuple<AllReduce, bool, base::Bytes, std::int64_t>, CollectiveCost> costs_;
+  std::optional<ServerTransfers> server_;
+  base::Time next_check_ = base::kStart;  ///< of the open average, if check_uploads has asked for one
 };
 
 }  // namespace consim::sim

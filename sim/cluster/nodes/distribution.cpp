@@ -136,4 +136,8 @@ double draw(const Distribution& distribution, std::uint64_t seed, base::NodeId n
                     distribution);
 }
 
+double draw(const Distribution& distribution, const base::RandomStream& stream) {
+  return std::visit(Draw{stream}, distribution);
+}
+
 }  // namespace consim::sim

@@ -26,6 +26,10 @@
 #include "base/description/forward.h"
 #include "base/node.h"
 
+namespace consim::base {
+class RandomStream;
+}
+
 namespace consim::sim {
 
 // The standard normal distribution's quantile: normal_quantile(u) = Φ⁻¹(u), 0 < u < 1.
@@ -88,5 +92,7 @@ using Distribution =
 
 double draw(const Distribution& distribution, std::uint64_t seed, base::NodeId node,
             std::uint32_t step);
+/// Overload for a factor that isn't the jitter of a step.
+double draw(const Distribution& distribution, const base::RandomStream& stream);
 
 }  // namespace consim::sim
