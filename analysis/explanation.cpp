@@ -16,6 +16,7 @@
 #include "base/errors.h"
 #include "base/joined.h"
 #include "base/printable.h"
+#include "sim/cluster/link_names.h"
 
 namespace consim::analysis {
 namespace {
@@ -24,25 +25,19 @@ using Cells = std::vector<std::vector<std::string>>;
 
 constexpr std::size_t kShownParts = 8, kShownLinks = 5, kShownNodes = 8;
 
-std::string end_name(const results::ResultFile& file, const std::string& kind,
-                     std::int64_t number) {
-  const std::vector<std::string>& names = file.cluster.regions;
-  if (kind == "region" && number >= 0 && number < std::ssize(names))
-    return "region " + names[static_cast<std::size_t>(number)];
-  return kind == "server" ? "parameter server" : fmt::format("{} {}", kind, number);
-}
-
 NamedLink named_link(const results::ResultFile& file, const results::LinkRow& row) {
+  const auto name = [&](const std::string& kind, std::int64_t number) {
+    return sim::end_name({kind, static_cast<int>(number)},
+                         kind == "vertex" ? file.cluster.vertices : file.cluster.regions);
+  };
   const std::size_t dash = row.kind.find('-');
   NamedLink link{row, {}, {}};
-  link.one = end_name(file, row.kind.substr(0, dash), row.one);
-  link.other = end_name(file, row.kind.substr(dash + 1), row.other);
+  link.one = name(row.kind.substr(0, dash), row.one);
+  link.other = name(row.kind.substr(dash + 1), row.other);
   return link;
 }
 
-std::string link_name(const NamedLink& link) {
-  return link.one == link.other ? "the links within " + link.one : link.one + " – " + link.other;
-}
+std::string link_name(const NamedLink& link) { return sim::link_name(link.one, link.other); }
 
 std::string place_of_part(const results::PathRow& row,
                           const std::map<std::int64_t, std::string>& links) {

@@ -169,6 +169,9 @@ record::ResultHeader basic_header(const Scenario& scenario) {
   header.parts.timing = record::has_timing_rows(nodes(scenario.topology), scenario.output.trace);
   if (const auto* regions = std::get_if<sim::RegionFabric>(&scenario.cluster.network.fabric))
     header.cluster.regions = regions->names;
+  if (const auto* file = std::get_if<sim::FabricFile>(&scenario.cluster.network.fabric);
+      file != nullptr && header.parts.timing)
+    header.cluster.vertices = file->names;
   return header;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/errors.h"
 #include "sim/cluster/link_changes.h"
+#include "sim/cluster/link_names.h"
 #include "sim/cluster/links.h"
 #include "sim/cluster/nccl.h"
 
@@ -174,6 +175,8 @@ class Remedies {
     if (!missing.all().empty()) return {};
     scenarios::Scenario changed = run_.scenario();
     changed.cluster.network.links.push_back(change);
+    for (Link& one : changed.cluster.network.links)
+      if (!one.name && one.link >= 0) one.name = link_name(fabric, one.link);
     return overrides_for(changed, {"cluster.network.links"});
   }
 
@@ -197,6 +200,7 @@ class Remedies {
         (is_all || change.link == server_link(run_.cluster()))) {
       network.server_bandwidth = change.bandwidth;
       keys.emplace_back("cluster.network.server_bandwidth");
+      if (!std::exchange(network.links, {}).empty()) keys.emplace_back("cluster.network.links");
     }
     return overrides_for(changed, keys);
   }

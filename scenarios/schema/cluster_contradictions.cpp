@@ -269,7 +269,7 @@ class ClusterContradictions : private Inspection {
         {"fabric", !std::holds_alternative<sim::StarFabric>(network.fabric)},
         {"port", network.port.has_value()},
         {"upload", network.upload.has_value()},
-        {"links", !network.links.empty()},
+        {"links", !network.links.empty() && !network.server_bandwidth},
         {"window", network.window.count > 0},
         {"hosts", !network.hosts.empty()},
         {"servers", network.servers.has_value()}};

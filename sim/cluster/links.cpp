@@ -28,6 +28,23 @@ std::array<int, 2> cables_of(const Fabric& fabric, int link) {
   return {link, regions ? fabric.hosts + regions->to * fabric.regions + regions->from : link};
 }
 
+std::pair<LinkEnd, LinkEnd> ends_of(const Fabric& fabric, int link) {
+  if (const int gpu = link - first_gpu_cable(fabric); gpu >= 0)
+    return {{"gpu", gpu}, {"host", gpu / fabric.gpus}};
+  if (const std::optional<HostPair> regions = regions_of(fabric, link))
+    return {{"region", regions->from}, {"region", regions->to}};
+  if (!fabric.region_of.empty())
+    return {{"host", link}, {"region", fabric.region_of[static_cast<std::size_t>(link)]}};
+  const auto end = [&](int vertex) -> LinkEnd {
+    if (!fabric.in_file.empty()) return {"vertex", fabric.in_file[static_cast<std::size_t>(vertex)]};
+    if (vertex < fabric.hosts) return {"host", vertex};
+    if (vertex >= fabric.first_spine) return {"spine", vertex - fabric.first_spine};
+    return {fabric.is_store ? "store" : "switch", vertex - fabric.hosts};
+  };
+  const Cable& cable = fabric.cables[static_cast<std::size_t>(link)];
+  return {end(cable.one), end(cable.other)};
+}
+
 bool is_between_switches(const Fabric& fabric, int cable) {
   const Cable& ends = fabric.cables[static_cast<std::size_t>(cable)];
   return fabric.region_of.empty() && !ends.port && !is_in_server(fabric, cable) &&
@@ -121,28 +138,13 @@ double Links::busy_seconds(int channel) const {
   return static_cast<double>(bytes(channel)) / bandwidth_of(fabric_, channel).bytes_per_second;
 }
 
-std::pair<LinkEnd, LinkEnd> Links::ends(int link) const {
-  if (const int gpu = link - first_gpu_cable(fabric_); gpu >= 0)
-    return {{"gpu", gpu}, {"host", gpu / fabric_.gpus}};
-  if (const std::optional<HostPair> regions = regions_of(fabric_, link))
-    return {{"region", regions->from}, {"region", regions->to}};
-  if (!fabric_.region_of.empty())
-    return {{"host", link}, {"region", fabric_.region_of[static_cast<std::size_t>(link)]}};
-  const auto end = [&](int vertex) {
-    return vertex < fabric_.hosts
-               ? LinkEnd{"host", vertex}
-               : LinkEnd{fabric_.is_store ? "store" : "switch", vertex - fabric_.hosts};
-  };
-  return {end(cable(2 * link).one), end(cable(2 * link).other)};
-}
-
 std::vector<LinkUse> Links::uses() const {
   std::vector<LinkUse> used;
   for (int link = 0; 2 * link < std::ssize(bytes_); ++link) {
     const int opposite = cables_of(fabric_, link)[1];
     const int forth = 2 * link, back = opposite == link ? forth + 1 : 2 * opposite;
     if (opposite < link || (bytes(forth) == 0 && bytes(back) == 0)) continue;
-    const auto [one, other] = ends(link);
+    const auto [one, other] = ends_of(fabric_, link);
     used.push_back({link, one, other, bytes(forth), bytes(back),
                     std::max(busy_seconds(forth), busy_seconds(back))});
   }

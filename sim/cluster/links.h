@@ -31,10 +31,11 @@ namespace consim::sim {
 
 inline constexpr int kAllLinks = -1;
 
-/// One end of a link: a "host", "switch", "region" or "gpu", and its number among these.
+/// One end of a link, by its kind (link_names.h) and its number among those of that kind.
 struct LinkEnd {
   std::string_view kind;
   int number = 0;
+  bool operator==(const LinkEnd&) const = default;
 };
 
 struct LinkUse {
@@ -46,6 +47,7 @@ struct LinkUse {
 
 /// Returns the cables of a link's two directions, which differ only between two regions.
 std::array<int, 2> cables_of(const Fabric& fabric, int link);
+std::pair<LinkEnd, LinkEnd> ends_of(const Fabric& fabric, int link);
 /// Returns whether both ends of the cable are switches of the network.
 bool is_between_switches(const Fabric& fabric, int cable);
 /// A parameter server requires a network without a fabric. Its link follows the nodes' ports.
@@ -94,7 +96,6 @@ class Links {
   }
   std::int64_t bytes(int channel) const;
   double busy_seconds(int channel) const;
-  std::pair<LinkEnd, LinkEnd> ends(int link) const;
 
   const Cluster& cluster_;
   const Fabric& fabric_;

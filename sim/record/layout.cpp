@@ -312,6 +312,7 @@ void write_cluster(Hdf5Id file, const results::ClusterRecord& cluster) {
   write("variable", "variable_bytes", cluster.variable_bytes);
   write("client", "client_batches", cluster.client_batches);
   write("region", "region_name", cluster.regions);
+  write("vertex", "vertex_name", cluster.vertices);
   if (cluster.average_ns >= 0) group.write_single("average_ns", cluster.average_ns);
 }
 

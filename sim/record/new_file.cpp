@@ -121,6 +121,13 @@ std::size_t bytes_of_layers(const std::vector<results::LayerRecord>& layers) {
   return bytes;
 }
 
+// The strings of a dataset may all be padded to the longest.
+std::size_t bytes_of_names(const std::vector<std::string>& names) {
+  std::size_t longest = 0;
+  for (const std::string& name : names) longest = std::max(longest, name.size());
+  return names.size() * (longest + 60);
+}
+
 }  // namespace
 
 std::int64_t space_of_header(const ResultHeader& header) {
@@ -132,6 +139,7 @@ std::int64_t space_of_header(const ResultHeader& header) {
       4 * static_cast<std::size_t>(header.evaluated_nodes) + bytes_of_layers(header.layers) +
       8 * header.samples.node.size() + 12 * header.samples.of_class.size() +
       12 * (header.cluster.step_ns.size() + header.cluster.client_batches.size()) +
+      bytes_of_names(header.cluster.regions) + bytes_of_names(header.cluster.vertices) +
       8 * (header.rounds.step.size() + header.rounds.client.size());
   results::ModelRecord models = header.models;
   for (const base::NamedArray& late : header.late_tensors)

@@ -117,6 +117,7 @@ struct ClusterRecord {
   std::vector<std::string> regions = {};  ///< their names, if they have any
   std::int64_t average_ns = -1;           ///< of one exact average of the models; −1: unknown
   std::vector<std::int64_t> client_batches = {};  ///< per epoch and client, with local epochs
+  std::vector<std::string> vertices = {};         ///< their names in the fabric's graph file
   bool operator==(const ClusterRecord&) const = default;
 };
 

@@ -233,6 +233,7 @@ void read_cluster(Inspection& inspection, ClusterRecord& cluster) {
   read_list(inspection, "variable_bytes", cluster.variable_bytes, "cluster");
   read_list(inspection, "client_batches", cluster.client_batches, "cluster");
   read_list(inspection, "region_name", cluster.regions, "cluster");
+  read_list(inspection, "vertex_name", cluster.vertices, "cluster");
   with_dataset(inspection, fixed_dataset("cluster", "average_ns"),
                [&](const DatasetReader& reader) { cluster.average_ns = reader.integer(); });
 }

@@ -43,6 +43,8 @@ constexpr auto kFixedDatasets = std::to_array<DatasetText>({
     {"cluster", "region", "1", "region", "number of the region, from 0", true},
     {"cluster", "region_name", "1", "region", "name of the region, if the matrices have names",
      true},
+    {"cluster", "vertex", "1", "vertex", "number of a vertex of the fabric's file, from 0", true},
+    {"cluster", "vertex_name", "1", "vertex", "name of the vertex in that file", true},
     {"cluster", "average_ns", "ns", "",
      "time of one exact average of the models, in runs that train", true},
     {"cluster", "client", "1", "client", "number of the client, from 0", true},

@@ -41,7 +41,7 @@ struct Routes::Search {
 Routes::Routes(Fabric fabric)
     : fabric_(std::move(fabric)),
       channels_(static_cast<std::size_t>(fabric_.vertices())),
-      costs_(static_cast<std::size_t>(fabric_.hosts)) {
+      costs_(channels_.size()) {
   int number = 0;
   for (const Cable& cable : fabric_.cables) {
     CONSIM_ASSERT(std::min(cable.one, cable.other) >= 0 && cable.one != cable.other, number);
@@ -72,12 +72,12 @@ Routes::Cost Routes::cost_of(const Channel& channel) const {
 }
 
 // Dijkstra's search from the target, against the direction of the channels.
-const std::vector<Routes::Cost>& Routes::costs_to(int host) {
-  std::vector<Cost>& costs = costs_[static_cast<std::size_t>(host)];
+const std::vector<Routes::Cost>& Routes::costs_to(int vertex) {
+  std::vector<Cost>& costs = costs_[static_cast<std::size_t>(vertex)];
   if (!costs.empty()) return costs;
   const Search::Graph& graph = search_->backwards;
   costs.assign(channels_.size(), kUnreachable);
-  boost::dijkstra_shortest_paths(graph, static_cast<std::size_t>(host),
+  boost::dijkstra_shortest_paths(graph, static_cast<std::size_t>(vertex),
                                  boost::weight_map(boost::get(&Search::Weight::value, graph))
                                      .distance_map(boost::make_iterator_property_map(
                                          costs.begin(), boost::get(boost::vertex_index, graph)))
@@ -116,13 +116,21 @@ Route Routes::through_store(HostPair hosts) const {
   return route;
 }
 
+// All routes to a host with a single link lead through its switch, whose hosts can share a search.
 Route Routes::walk(HostPair hosts) {
-  CONSIM_ASSERT(are_joined(hosts), hosts.from, hosts.to);
-  const std::vector<Cost>& costs = costs_to(hosts.to);
+  const std::vector<Channel>& own = channels_[static_cast<std::size_t>(hosts.to)];
+  const int goal = own.size() == 1 ? own.front().to : hosts.to;
+  CONSIM_ASSERT(are_joined({hosts.from, goal}), hosts.from, hosts.to);
+  const std::vector<Cost>& costs = costs_to(goal);
   Route route;
   bool crosses_port = false;
+  const auto cross = [&](const Channel& channel) {
+    route.channels.push_back(channel.number);
+    route.latency += cable_of(channel).latency;
+    crosses_port |= cable_of(channel).port;
+  };
   std::vector<const Channel*> best;
-  for (int at = hosts.from; at != hosts.to; at = best.front()->to) {
+  for (int at = hosts.from; at != goal; at = best.front()->to) {
     const Cost left = costs[static_cast<std::size_t>(at)];
     best.clear();
     for (const Channel& channel : channels_[static_cast<std::size_t>(at)])
@@ -132,10 +140,9 @@ Route Routes::walk(HostPair hosts) {
     hash.add(key_of(hosts));
     hash.add(static_cast<std::uint64_t>(at));
     std::swap(best.front(), best[hash.value() % best.size()]);
-    route.channels.push_back(best.front()->number);
-    route.latency += cable_of(*best.front()).latency;
-    crosses_port |= cable_of(*best.front()).port;
+    cross(*best.front());
   }
+  if (goal != hosts.to) cross({hosts.to, own.front().number ^ 1});
   if (crosses_port) apply_port_limits(route);
   return route;
 }

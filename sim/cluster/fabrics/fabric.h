@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <limits>
 #include <memory>
+#include <string>
 #include <unordered_map>
 #include <vector>
 
@@ -57,6 +58,11 @@ struct Fabric {
   /// Whether the hosts communicate through a store, to which link h connects host h. The route from
   /// a host to itself is then its upload, and any other route is the receiver's download.
   bool is_store = false;
+  // The following only name the links (link_names.h).
+  /// The vertices from this one on are spines, the switches that join all leaves or servers.
+  int first_spine = std::numeric_limits<int>::max();
+  std::vector<int> in_file = {};        ///< each vertex's index in its graph file, if there is one
+  std::vector<std::string> names = {};  ///< of the regions or of the file's vertices, if any
   bool operator==(const Fabric&) const = default;
 
   int vertices() const { return hosts + switches; }
@@ -79,7 +85,7 @@ inline base::Bandwidth bandwidth_of(const Fabric& fabric, int channel) {
 //
 // Complexity: O(vertices + links · log) for the first message to a host, O(route length) for each
 // new pair of hosts, and O(1) afterwards. Memory: 8 bytes per vertex and receiving host, plus at
-// most about 200 MB of cached routes.
+// most about 200 MB of cached routes. Hosts whose only link leads to the same switch count as one.
 
 struct HostPair {
   int from = 0, to = 0;
@@ -118,7 +124,7 @@ class Routes {
   };
   struct Search;  ///< shortest-path search toward a host
 
-  const std::vector<Cost>& costs_to(int host);
+  const std::vector<Cost>& costs_to(int vertex);
   const Cable& cable_of(const Channel& channel) const {
     return fabric_.cables[static_cast<std::size_t>(channel.number / 2)];
   }
@@ -132,7 +138,7 @@ class Routes {
   Fabric fabric_;
   std::vector<std::vector<Channel>> channels_;  ///< outgoing channels, by vertex
   std::unique_ptr<const Search> search_;
-  std::vector<std::vector<Cost>> costs_;  ///< by host, then by vertex; empty if not needed yet
+  std::vector<std::vector<Cost>> costs_;  ///< by target, then by vertex; empty if not needed yet
   std::unordered_map<std::uint64_t, Route> routes_;
 };
 

@@ -48,22 +48,12 @@ FileGraph survey_links(const std::string& path) {
   return file;
 }
 
-// Returns whether a header is `word`, optionally followed by a unit.
-bool is_header_of(const LinkColumn& column, std::string_view word, const std::string& header) {
-  const std::string name = lowercase_name(header), unit = lowercase_name(column.unit_in(header));
-  if (unit.empty() || !name.starts_with(word)) return name == word;
-  std::string rest = name.substr(word.size());
-  std::erase_if(
-      rest, [](char c) { return std::string_view(" _()[]").find(c) != std::string_view::npos; });
-  return rest == unit || rest == "in" + unit;
-}
-
 // Returns the attribute that holds a property, or "". Its name takes precedence over its synonym.
 std::string header_of(const LinkColumn& column, const FileGraph& survey, const std::string& path) {
   for (const std::string_view word : {column.name, column.synonym}) {
     std::string found;
     for (const std::string& header : survey.unread) {
-      if (!is_header_of(column, word, header)) continue;
+      if (!column.is_called(word, header)) continue;
       if (!found.empty())
         reject_links(path,
                      fmt::format(R"(both "{}" and "{}" give the {})", found, header, column.name),
@@ -73,6 +63,11 @@ std::string header_of(const LinkColumn& column, const FileGraph& survey, const s
     if (!found.empty()) return found;
   }
   return "";
+}
+
+// Returns a header with a unit, in a spelling that all file formats allow.
+std::string with_unit(const LinkColumn& column, const std::string& header) {
+  return header + (&column == &kLatencyColumn ? "_ms" : "_mbps");
 }
 
 // Only the bandwidth may differ between the two directions of a link.
@@ -85,7 +80,8 @@ FileGraph read_link_column(const LinkColumn& column, const std::string& header,
     if (value && note.empty()) note = note_on_unit(unit_of_value(text));
     return value;
   };
-  const topologies::EdgeNumber number{header, parse, std::string(column.allowed)};
+  topologies::EdgeNumber number{header, parse, std::string(column.allowed)};
+  if (unit.empty()) number.allowed += ", or a unit in the name, as in " + with_unit(column, header);
   FileGraph file =
       &column == &kBandwidthColumn
           ? topologies::read_graph_file(fabric.path, true, number)
@@ -141,8 +137,12 @@ LinkValues link_values(const LinkColumn& column, FileGraph& survey, FabricFile& 
   // The third column of three may have any name if its values have a unit.
   if (header.empty() && survey.unread.size() != 1) return {};
   // A synonym may mean something else, like the capacities of a flow problem. It then stays unread.
-  if (lowercase_name(header) == column.synonym && !is_readable(column, header, fabric.path))
+  if (lowercase_name(header) == column.synonym && !is_readable(column, header, fabric.path)) {
+    fabric.notes.push_back(fmt::format(
+        R"("{}" isn't read as the {}, for which it needs a unit in its values or its name, as in {})",
+        header, column.name, with_unit(column, header)));
     return {};
+  }
   const std::string name = header.empty() ? std::string(column.name) : header;
   const FileGraph file = read_link_column(column, name, fabric);
   if (file.weights.empty()) return {};
@@ -153,6 +153,25 @@ LinkValues link_values(const LinkColumn& column, FileGraph& survey, FabricFile& 
     fabric.notes.push_back(
         fmt::format("\"{}\" is read as the {} in each direction", read, column.name));
   return given_values(column, file, fabric);
+}
+
+// If a synonym was all that the file had, reading it shows what is wrong with its values.
+[[noreturn]] void reject_without_values(const FileGraph& survey, FabricFile& fabric) {
+  for (const LinkColumn* column : {&kBandwidthColumn, &kLatencyColumn})
+    if (const std::string header = header_of(*column, survey, fabric.path); !header.empty())
+      read_link_column(*column, header, fabric);
+  reject_links(fabric.path, "no edge has a bandwidth or a latency",
+               "expected attributes or column headers with these names, and values with a unit; "
+               "for a matrix, use kind = \"regions\"");
+}
+
+// Formats without names count their vertices from 1, but the rows of a plain matrix count from 0.
+std::vector<std::string> vertex_names(const FileGraph& file) {
+  std::vector<std::string> names = file.names;
+  const int first = file.format == topologies::GraphFormat::kEdgeList ? 0 : 1;
+  for (auto vertex = std::ssize(names); vertex < file.graph.nodes(); ++vertex)
+    names.push_back(std::to_string(first + vertex));
+  return names;
 }
 
 }  // namespace
@@ -187,15 +206,21 @@ std::string LinkColumn::unit_in(std::string_view header) const {
   return lowercase_name(unit) != "min" && value_of("1", unit) ? unit : "";
 }
 
+bool LinkColumn::is_called(std::string_view word, std::string_view header) const {
+  const std::string lower = lowercase_name(header), unit = lowercase_name(unit_in(header));
+  if (unit.empty() || !lower.starts_with(word)) return lower == word;
+  std::string rest = lower.substr(word.size());
+  std::erase_if(
+      rest, [](char c) { return std::string_view(" _()[]").find(c) != std::string_view::npos; });
+  return rest == unit || rest == "in" + unit;
+}
+
 void read_links(FabricFile& fabric) {
   FileGraph survey = survey_links(fabric.path);
   fabric.notes.clear();
   const LinkValues speeds = link_values(kBandwidthColumn, survey, fabric);
   const LinkValues delays = link_values(kLatencyColumn, survey, fabric);
-  if (speeds.empty() && delays.empty())
-    reject_links(fabric.path, "no edge has a bandwidth or a latency",
-                 "expected attributes or column headers with these names; for a matrix, use "
-                 "kind = \"regions\"");
+  if (speeds.empty() && delays.empty()) reject_without_values(survey, fabric);
   const auto any = [](std::string_view) { return std::optional(0.0); };
   const FileGraph links = topologies::read_graph_file(
       fabric.path, {.directed = false, .number = {"no attribute", any, ""}});
@@ -203,6 +228,7 @@ void read_links(FabricFile& fabric) {
     fabric.notes.push_back(std::move(note));
   fabric.has_latencies = !delays.empty();
   fabric.vertices = links.graph.nodes();
+  fabric.names = vertex_names(links);
   fabric.connected = topologies::component_count(links.graph) == 1;
   fabric.cables.clear();
   for (const topologies::Edge& edge : links.graph.edge_list()) {

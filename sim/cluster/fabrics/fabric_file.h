@@ -25,6 +25,8 @@ struct LinkColumn {
   std::optional<double> value_of(std::string_view text, std::string_view unit) const;
   /// Returns the unit at the end of a header such as "ping (ms)" or "rate_gbps", or "".
   std::string unit_in(std::string_view header) const;
+  /// Returns whether a header is the lowercase `word` in any letter case, with or without a unit.
+  bool is_called(std::string_view word, std::string_view header) const;
 };
 extern const LinkColumn kLatencyColumn, kBandwidthColumn;
 

@@ -78,6 +78,7 @@ struct MakeFabric {
     if (lower == 1) return;
     const double cables = tree.hosts_per_switch / tree.oversubscription;
     const int upper = std::max(1, static_cast<int>(std::lround(cables)));
+    fabric.first_spine = fabric.vertices();
     fabric.switches += upper;
     const Cable up{.bandwidth = {link.port.bytes_per_second * cables / upper},
                    .latency = tree.hop_latency};
@@ -114,6 +115,7 @@ struct MakeFabric {
     const Cable to_cpu{.bandwidth = pcie.bandwidth, .latency = pcie.latency / 2};
     const int servers = divide_up(fabric.hosts, kGpus), network = servers * kInServer;
     fabric.switches = network + 1;
+    fabric.first_spine = fabric.hosts + network;
     for (int i = 0; i < servers; ++i) {
       for (const auto& [one, other, cables] : kMesh)
         if (kGpus * i + other < fabric.hosts)
@@ -146,6 +148,10 @@ struct MakeFabric {
     fabric.switches = file.vertices - fabric.hosts;
     if (file.has_latencies) fabric.latency = {};
     const std::vector<int> number = hosts_first(file, fabric.hosts);
+    fabric.names = file.names;
+    fabric.in_file.resize(number.size());
+    for (std::size_t vertex = 0; vertex < number.size(); ++vertex)
+      fabric.in_file[static_cast<std::size_t>(number[vertex])] = static_cast<int>(vertex);
     fabric.cables = file.cables;
     for (Cable& cable : fabric.cables) {
       cable.one = number[static_cast<std::size_t>(cable.one)];
@@ -162,6 +168,7 @@ struct MakeFabric {
     fabric.switches = 1 + 2 * regions;
     fabric.latency = {};
     fabric.regions = regions;
+    fabric.names = given.names;
     fabric.regions_share = given.shared;
     fabric.region_of = given.placement;
     for (int host = 0; given.placement.empty() && host < fabric.hosts; ++host)

@@ -76,6 +76,7 @@ struct FabricFile {
   bool connected = true;
   std::vector<std::string> notes = {};  ///< parts of the file that were ignored, merged or missing
   bool has_other_headers = false;       ///< whether a column is read under a name such as "delay"
+  std::vector<std::string> names = {};  ///< of the vertices
   bool operator==(const FabricFile&) const = default;
   static description::Part<FabricFile> part();
 };
