@@ -10,6 +10,7 @@
 #include "run/ending.h"
 #include "run/inputs/stored_run.h"
 #include "run/notes/checked_range.h"
+#include "run/notes/ring_note.h"
 #include "run/notes/fabric_notes.h"
 #include "run/notes/note_sink.h"
 #include "run/notes/run_notes.h"
@@ -155,11 +156,8 @@ std::vector<std::string> ScriptRun::closing_notes() const {
           "rank {} would run out of memory: its tensors take up to {:.3g} GiB, and its device ({}) "
           "has {:.3g} GiB",
           node, gib(peak), device(node).description, gib(*memory)));
-  if (replay_.unpipelined_time() > (replay_.engine().now() - base::kStart) / 10)
-    notes.push_back(fmt::format(
-        "cluster.network.collective: the script uses NCCL, but \"ring\" isn't pipelined; with "
-        "\"nccl\", its all-reduces would take {:.3g} s less",
-        base::seconds(replay_.unpipelined_time())));
+  if (std::string note = ring_note(cluster_, replay_); !note.empty())
+    notes.push_back(std::move(note));
   if (const auto [members, kind, time] = replay_.busiest_group();
       time > (replay_.engine().now() - base::kStart) / 10)
     std::ranges::copy(unchecked_notes(subcluster(cluster_, members), kind, {}),

@@ -3,70 +3,122 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <utility>
 #include <variant>
 
 #include "run/notes/checked_range.h"
 #include "sim/algorithms/list.h"
 #include "sim/cluster/network_cost.h"
+#include "sim/kernel/replay.h"
 
 namespace consim::run {
 namespace {
 
 constexpr double kNotableShare = 0.1;
 
-// Returns the time that a phase spends on all-reduces of this kind, after its backward passes.
-double all_reduce_seconds(const Assembly& parts, std::size_t index, sim::AllReduce kind) {
+// All-reduces of equal size, and equally hidden behind computation.
+struct Average {
+  base::Bytes size;
+  bool is_early = false;    ///< whether it overlaps with the backward pass
+  std::uint32_t delay = 0;  ///< steps that the nodes take before they wait for it
+  auto operator<=>(const Average&) const = default;
+};
+using AverageCounts = std::map<Average, std::int64_t>;
+
+void count_averages(const Assembly& parts, std::size_t index, AverageCounts& counts) {
   const PhaseParts& phase = parts.phases[index];
-  const sim::Cluster& cluster = parts.machine.cluster;
   sim::Variables variables;
   const auto rule = scenarios::make_rule(phase.algorithm, variables);
-  if (rule->leaves_out() || !std::holds_alternative<sim::ByWeights>(rule->mixing())) return 0;
+  if (!may_all_reduce(phase) || !std::holds_alternative<sim::ByWeights>(rule->mixing())) return;
+  sim::MessageSizes sizes = message_sizes(parts, variables);
+  sizes.plain = parts.machine.cluster.message_size;
   const std::int64_t steps = parts.end_of(index) - phase.start, periods = steps / rule->period();
+  const bool has_first = steps > 0 && (index == 0 || !continues(parts, index));
+  const bool first_is_periodic = has_first && rule->period() == 1;
+  const std::pair<sim::StepKind, std::int64_t> kinds[] = {
+      {{.first = true, .periodic = first_is_periodic}, has_first},
+      {{.periodic = true}, periods - first_is_periodic},
+      {{}, steps - periods - (has_first && !first_is_periodic)}};
+  for (const auto& [kind, count] : kinds)
+    for (const sim::Exchange& exchange : rule->exchanges(kind))
+      if (count > 0 && (exchange.exact || phase.target == 0))
+        counts[{sizes.of(exchange.variables, exchange.slice.count),
+                (exchange.variables & variables.early()) == exchange.variables, exchange.delay}] +=
+            count;
+}
+
+double waiting_seconds(const sim::Cluster& cluster, const AverageCounts& counts,
+                       sim::AllReduce kind) {
+  const double step = base::seconds(std::ranges::max(cluster.step_time));
   double seconds = 0;
-  for (const bool periodic : {false, true})
-    for (const sim::Exchange& exchange : rule->exchanges({.periodic = periodic})) {
-      const std::int64_t count = periodic ? periods : steps - periods;
-      if (count == 0 || exchange.delay > 0 || (!exchange.exact && phase.target != 0)) continue;
-      const base::Bytes size{cluster.message_size.count *
-                             static_cast<std::int64_t>(exchange.variables.size()) /
-                             static_cast<std::int64_t>(exchange.slice.count)};
-      const bool is_early = (exchange.variables & variables.early()) == exchange.variables;
-      const sim::CollectiveCost cost =
-          is_early ? gradient_cost(cluster, kind, size) : all_reduce_cost(cluster, kind, size);
-      seconds += static_cast<double>(count) * base::seconds(cost.duration);
+  for (const auto& [one, count] : counts) {
+    const sim::CollectiveCost cost = one.is_early ? gradient_cost(cluster, kind, one.size)
+                                                  : all_reduce_cost(cluster, kind, one.size);
+    seconds += static_cast<double>(count) *
+               std::max(0.0, base::seconds(cost.duration) - one.delay * step);
+  }
+  return seconds;
+}
+
+// Returns whether the scenario could choose this all-reduce, and would get another one than a ring.
+bool is_alternative(const sim::Cluster& cluster, sim::AllReduce kind) {
+  if (kind == sim::AllReduce::kHierarchical)
+    return cluster.group > 1 || (cluster.fabric.regions > 0 && cluster.fabric.gpus == 1);
+  return kind != sim::AllReduce::kButterfly || cluster.link.sharing != sim::Sharing::kFlows ||
+         cluster.nodes <= sim::kMaxButterflyNodes;
+}
+
+bool uses_ring(const sim::Cluster& cluster) {
+  return cluster.all_reduce == sim::AllReduce::kRing && !cluster.server_bandwidth &&
+         !cluster.fabric.is_store;
+}
+
+// `seconds` gives the time of the all-reduces with an algorithm. With the ring, they take `ring` of
+// the `total` seconds.
+std::string faster_than_ring(const sim::Cluster& cluster, double ring, double total,
+                             const std::function<double(sim::AllReduce)>& seconds) {
+  using enum sim::AllReduce;
+  if (ring <= 0 || ring < kNotableShare * total) return "";
+  sim::AllReduce best = kRing;
+  double least = ring;
+  for (const sim::AllReduce kind :
+       {kNccl, kPipelinedRing, kHierarchical, kHalvingDoubling, kRecursiveDoubling, kButterfly})
+    if (const double time = is_alternative(cluster, kind) ? seconds(kind) : ring; time < least) {
+      least = time;
+      best = kind;
     }
-  return seconds;
-}
-
-double all_reduce_seconds(const Assembly& parts, sim::AllReduce kind) {
-  double seconds = 0;
-  for (std::size_t i = 0; i < parts.phases.size(); ++i)
-    seconds += all_reduce_seconds(parts, i, kind);
-  return seconds;
-}
-
-// Returns whether `seconds` is a tenth of the time of the steps and the all-reduces.
-bool is_notable(const Assembly& parts, double seconds, double all_reduces) {
-  const double step = base::seconds(std::ranges::max(parts.machine.cluster.step_time));
-  return seconds > 0 &&
-         seconds >= kNotableShare * (all_reduces + static_cast<double>(parts.plan.steps) * step);
+  if (ring - least < kNotableShare * total) return "";
+  return fmt::format(
+      "cluster.network.collective: the plain \"ring\" is slow on this network; with \"{}\", the "
+      "fastest here, the all-reduces take about {:.3g} s instead of {:.3g} s ({:.0f} % less)",
+      name_of(best), least, ring, std::floor(100 * (1 - least / ring)));
 }
 
 }  // namespace
 
 std::string ring_note(const Assembly& parts) {
   const sim::Cluster& cluster = parts.machine.cluster;
-  if (cluster.all_reduce != sim::AllReduce::kRing || cluster.server_bandwidth ||
-      !parts.private_columns.parameters.empty())
-    return "";
-  const double plain = all_reduce_seconds(parts, sim::AllReduce::kRing);
-  if (!is_notable(parts, plain, plain)) return "";
-  const double nccl = all_reduce_seconds(parts, sim::AllReduce::kNccl);
-  if (!is_notable(parts, plain - nccl, plain)) return "";
-  return fmt::format(
-      "cluster.network.collective: the plain \"ring\" is slow on this network; "
-      "\"nccl\", which models NCCL, makes the all-reduces about {:.0f} % shorter",
-      100 * (1 - nccl / plain));
+  if (!uses_ring(cluster)) return "";
+  AverageCounts counts;
+  for (std::size_t i = 0; i < parts.phases.size(); ++i) count_averages(parts, i, counts);
+  const auto seconds = [&](sim::AllReduce kind) { return waiting_seconds(cluster, counts, kind); };
+  const double ring = seconds(sim::AllReduce::kRing);
+  const double step = base::seconds(std::ranges::max(cluster.step_time));
+  return faster_than_ring(cluster, ring, ring + static_cast<double>(parts.plan.steps) * step,
+                          seconds);
+}
+
+std::string ring_note(const sim::Cluster& cluster, const sim::Replay& script) {
+  if (!uses_ring(cluster)) return "";
+  const auto seconds = [&](sim::AllReduce kind) {
+    return base::seconds(script.all_reduce_time(kind));
+  };
+  return faster_than_ring(cluster, seconds(sim::AllReduce::kRing),
+                          base::seconds(script.engine().now()), seconds);
 }
 
 std::string range_note(const Assembly& parts) {

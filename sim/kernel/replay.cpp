@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "sim/cluster/network_cost.h"
 #include "sim/kernel/critical_path.h"
 
 namespace consim::sim {
@@ -199,12 +200,9 @@ const Replay::Cost& Replay::cost_of(Group& group, const GroupCall& call) {
   const auto [found, is_new] = group.costs.try_emplace(call);
   Cost& cost = found->second;
   if (!is_new) return cost;
-  Cluster members = subcluster(cluster_, group.members);
+  const Cluster members = subcluster(cluster_, group.members);
   cost = {group_cost(members, call)};
   if (links_) cost.loads = links_->loads(members, cost);
-  if (call.is_nccl && call.operation == GroupOperation::kAllReduce &&
-      std::exchange(members.all_reduce, AllReduce::kNccl) == AllReduce::kRing)
-    cost.unpipelined = cost.duration - group_cost(members, call).duration;
   return cost;
 }
 
@@ -228,6 +226,7 @@ Replay::Starting Replay::take_next(Group& group) {
     posted.pop_front();
     if (posted.empty()) group.posted.erase(member);
   }
+  if (call.operation == GroupOperation::kAllReduce) ++group.all_reduces[{call.bytes.at(0).at(0)}];
   return {&group, std::move(tags), start, cost_of(group, call)};
 }
 
@@ -235,7 +234,6 @@ void Replay::run(Starting& collective) {
   auto& [owner, tags, start, left] = collective;
   Group& group = *owner;
   if (links_) left.duration = std::max(left.duration, links_->free_at(left.loads) - start);
-  group.unpipelined += left.unpipelined;
   group.busy[left.kind] += left.duration;
   const base::Duration past =
       std::min(std::max(engine_.now() - start, base::Duration{}), left.duration);
@@ -250,10 +248,20 @@ void Replay::run(Starting& collective) {
   }
 }
 
-base::Duration Replay::unpipelined_time() const {
-  base::Duration most{};
-  for (const Group& group : groups_) most = std::max(most, group.unpipelined);
-  return most;
+base::Duration Replay::all_reduce_time(AllReduce kind) const {
+  std::vector<base::Duration> by_node(programs_.size());
+  for (const Group& group : groups_) {
+    if (group.all_reduces.empty()) continue;
+    const Cluster members = subcluster(cluster_, group.members);
+    for (const auto& [size, count] : group.all_reduces) {
+      const base::Duration time = times(count, all_reduce_cost(members, kind, size).duration);
+      for (const NodeId node : group.members) {
+        base::Duration& sum = by_node[static_cast<std::size_t>(node)];
+        sum = std::min(sum + time, base::kMaxModeledDuration);
+      }
+    }
+  }
+  return std::ranges::max(by_node);
 }
 
 Replay::GroupUse Replay::busiest_group() const {

@@ -120,8 +120,12 @@ class Replay final : private Algorithm, private Observer {
 
   /// Returns the request that the node is blocked on, if any.
   std::optional<Request> awaited(NodeId node) { return at(node).awaited; }
-  /// Returns the most that AllReduce::kNccl would have saved over kRing in one group's NCCL calls.
-  base::Duration unpipelined_time() const;
+  /// Returns how long the all-reduces of the busiest node would have taken with this algorithm,
+  /// each on an idle network.
+  base::Duration all_reduce_time(AllReduce kind) const;
+  base::Duration unpipelined_time() const {
+    return all_reduce_time(AllReduce::kRing) - all_reduce_time(AllReduce::kNccl);
+  }
   struct GroupUse {
     std::vector<NodeId> members = {};
     AllReduce kind = AllReduce::kRing;  ///< see GroupCost
@@ -164,7 +168,6 @@ class Replay final : private Algorithm, private Observer {
     PostCollective call;
   };
   struct Cost : GroupCost {
-    base::Duration unpipelined = {};
     LinkLoads loads = {};
   };
   struct Group;
@@ -179,7 +182,7 @@ class Replay final : private Algorithm, private Observer {
     std::map<NodeId, std::deque<Posted>> posted = {};
     std::map<GroupCall, Cost> costs = {};  ///< a cache
     base::Time free_at = base::kStart;
-    base::Duration unpipelined = {};
+    std::map<base::Bytes, std::int64_t> all_reduces = {};  ///< their number, by size
     std::map<AllReduce, base::Duration> busy = {};
     NodeId last = 0;  ///< the member that has posted last
   };
