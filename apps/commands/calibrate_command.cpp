@@ -2,16 +2,18 @@
 
 #include <algorithm>
 #include <cmath>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "analysis/aligned_text.h"
 #include "apps/command.h"
-#include "apps/run_summary.h"
 #include "apps/terminal/print.h"
 #include "apps/write_file.h"
+#include "run/inputs/scenario_source.h"
 #include "run/timing/calibration.h"
+#include "scenarios/loading/load.h"
 
 namespace consim::apps {
 namespace {
@@ -68,12 +70,30 @@ Json calibration_json(const run::Calibration& found) {
 }
 
 int calibrate(const CalibrateOptions& options) {
-  const scenarios::Scenario scenario = load_any(options.scenario, options.overrides);
+  const scenarios::NamedText source =
+      run::read_any(options.scenario, [](const std::string& notice) { print_notes({notice}); });
+  const auto with = [&](const std::vector<std::string>& more) {
+    std::vector<std::string> all = options.overrides;
+    all.insert(all.end(), more.begin(), more.end());
+    return all;
+  };
+  const auto load = [&](const std::vector<std::string>& more) {
+    return scenarios::parse_scenario(source.text, {options.scenario, source.file.parent_path()}, with(more));
+  };
+  const std::vector<std::string> needed =
+      run::needed_overrides(load, [&] { return run::read_measured_steps(options.measured); });
+  // Only load_any() has the notes on the file, but a pipe can't be read again.
+  std::vector<std::string> notes;
+  const scenarios::Scenario scenario =
+      std::filesystem::is_other(options.scenario)
+          ? load(needed)
+          : run::load_any(options.scenario, with(needed), notes, [](const std::string&) {});
+  print_notes(notes);
   const run::MeasuredSteps measured =
       run::read_measured_steps(options.measured, nodes(scenario.topology));
   if (!measured.note.empty()) print_note(measured.note);
   const run::Calibration found = run::calibrate(
-      scenario, measured, {.keys = options.keys, .keys_name = "--fit", .file = options.scenario});
+      scenario, measured, {.keys = options.keys, .keys_name = "--fit", .file = options.scenario, .load = load});
   if (!options.output.empty()) write_file(options.output, found.scenario, options.overwrite);
   if (options.json)
     print_json(calibration_json(found));

@@ -151,6 +151,12 @@ Scenario parsed_with_notes(const RunRequest& request, const std::vector<std::str
   return scenario;
 }
 
+std::vector<std::string> all_settings(const RunRequest& request) {
+  const std::vector<std::string> settings =
+      request.given.task.is_none() ? request.settings : settings_with_workload(request);
+  return request.given.rule.is_none() ? settings : settings_with_rule(request, settings);
+}
+
 // With `local_test`, local models aren't evaluated on the task's test set.
 std::string note_on_tests(scenarios::RunConfig config, const nb::object& task) {
   if (nb::cast<bool>(task.attr("has_local_tests"))) config.local_samples = 0;
@@ -239,14 +245,23 @@ nb::dict params_of(const RunRequest& request) {
 
 Scenario scenario_of(const RunRequest& request) {
   const bool has_model = !request.given.task.is_none();
-  std::vector<std::string> settings =
-      has_model ? settings_with_workload(request) : request.settings;
-  if (!request.given.rule.is_none()) settings = settings_with_rule(request, std::move(settings));
+  const std::vector<std::string> settings = all_settings(request);
   Scenario scenario = parsed_with_notes(request, settings);
   const description::Value written = document_of(request, settings);
   if (!request.given.rule.is_none()) reject_other_algorithm(written);
   if (has_model && !scenario.run.timing_only && string_at(written, "output.models") == "none")
     warn("output.models = \"none\" has no effect, since state_dict() needs the averaged model");
+  put(request.given, scenario,
+      description::find_value(written, "optimizer.learning_rate") != nullptr);
+  return scenario;
+}
+
+Scenario scenario_with(RunRequest request, const std::vector<std::string>& more) {
+  request.settings.insert(request.settings.end(), more.begin(), more.end());
+  request.given.labels = nb::none();  // they only identify stored runs, and may take long
+  const std::vector<std::string> settings = all_settings(request);
+  Scenario scenario = parsed(request, settings);
+  const description::Value written = document_of(request, settings);
   put(request.given, scenario,
       description::find_value(written, "optimizer.learning_rate") != nullptr);
   return scenario;

@@ -71,6 +71,8 @@ int clients_of(const RunRequest& request, bool has_rule);
 nb::dict params_of(const RunRequest& request);
 /// Parses the scenario and inserts the caller's objects. Throws InputError. Requires the GIL.
 scenarios::Scenario scenario_of(const RunRequest& request);
+/// Like scenario_of(), but with more overrides, and without notes on the text.
+scenarios::Scenario scenario_with(RunRequest request, const std::vector<std::string>& more);
 /// Replaces the scenario's model, data and rule by the caller's. Requires the GIL, and for a custom
 /// model a scenario with a neural network workload. For `has_rate_key`, see put_optimizer().
 void put(const Given& given, scenarios::Scenario& scenario, bool has_rate_key = false);

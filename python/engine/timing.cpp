@@ -9,6 +9,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/description/document.h"
@@ -98,10 +99,20 @@ nb::dict calibrated(const RunRequest& request, const std::string& source,
                     const std::optional<std::string>& table, const std::vector<std::string>& keys) {
   run::MeasuredSteps measured;
   run::Calibration found;
-  ask_about(request, [&](const Scenario& scenario, const TaskMaker& make) {
-    measured = table ? run::parse_measured_steps(source, *table)
-                     : run::read_measured_steps(source, nodes(scenario.topology));
-    run::CalibrationOptions options{.keys = keys, .make = make};
+  const auto read = [&](int nodes) {
+    return table ? run::parse_measured_steps(source, *table)
+                 : run::read_measured_steps(source, nodes);
+  };
+  const auto load = [&](const std::vector<std::string>& overrides) {
+    const nb::gil_scoped_acquire python;
+    return scenario_with(request, overrides);
+  };
+  RunRequest whole = request;
+  for (std::string& one : run::needed_overrides(load, [&] { return read(1); }))
+    whole.settings.push_back(std::move(one));
+  ask_about(whole, [&](const Scenario& scenario, const TaskMaker& make) {
+    measured = read(nodes(scenario.topology));
+    run::CalibrationOptions options{.keys = keys, .make = make, .load = load};
     if (!request.file.empty()) options.file = request.file;
     found = run::calibrate(scenario, measured, options);
   });

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
 #include <limits>
 #include <map>
 #include <numeric>
@@ -16,6 +17,7 @@
 #include "run/assembly/assemble.h"
 #include "run/assembly/limits.h"
 #include "run/timing/retiming.h"
+#include "run/timing/suggested_keys.h"
 #include "scenarios/loading/load.h"
 #include "sim/cluster/network_cost.h"
 #include "sim/cluster/nodes/profiles.h"
@@ -71,7 +73,7 @@ std::string scaled_value(const std::string& text, double factor) {
 }
 
 // Expands device and link profiles into explicit scenario keys if any of their values is changed.
-void expand_profiles(Scenario& scenario, const std::vector<std::string>& changes) {
+void open_profiles(Scenario& scenario, const std::vector<std::string>& changes) {
   const auto changes_any = [&](const std::string& begin) {
     return std::ranges::any_of(changes, [&](const auto& key) { return key.starts_with(begin); });
   };
@@ -105,24 +107,41 @@ void expand_profiles(Scenario& scenario, const std::vector<std::string>& changes
   network.link.reset();
 }
 
+// Expands the profiles, and returns the overrides that do the same to the scenario's source.
+Overrides expand_profiles(Scenario& scenario, const std::vector<std::string>& changes) {
+  const Scenario before = scenario;
+  open_profiles(scenario, changes);
+  std::vector<std::string> keys = {"cluster.device", "cluster.network.transport",
+                                   "cluster.network.latency", "cluster.network.bandwidth",
+                                   "cluster.network.port"};
+  std::erase_if(keys, [&](const auto& key) { return value_of(before, key) == value_of(scenario, key); });
+  return overrides_for(scenario, keys);
+}
+
 // The unknowns `x` are the logarithms of the factors by which the keys' starting values change.
 class ClusterFit {
  public:
   ClusterFit(Scenario scenario, const MeasuredSteps& measured, const CalibrationOptions& options)
-      : options_(options), measured_(measured), rows_(measured.rows) {
+      : options_(options), measured_(measured), rows_(measured.rows), load_(options.load) {
     for (const std::string& key : options.keys)
       if (measured.are_all_reduces && !key.starts_with("cluster.network."))
         reject("the times of nccl-tests don't determine " + key,
                "expected a key of [cluster.network], such as cluster.network.bandwidth");
     std::vector<std::string> changed = options.keys;
-    const std::vector<std::string>& columns = rows_.front().overrides;
-    changed.insert(changed.end(), columns.begin(), columns.end());
-    expand_profiles(scenario, changed);
+    for (const std::string& column : rows_.front().overrides)  // `--set` can't reach into a device
+      if (column.starts_with("cluster.device.") &&
+          column.find_first_not_of("0123456789", column.find("device.") + 7) != column.find('='))
+        changed.push_back(column);
+    if (!load_)
+      load_ = [text = to_toml(scenario), file = options.file](const Overrides& overrides) {
+        return scenarios::parse_scenario(text, {.file = file}, overrides);
+      };
+    expansion_ = expand_profiles(scenario, changed);
     if (std::ranges::count(options.keys, "cluster.step_time") > 0 && !scenario.cluster.step_time)
       scenario.cluster.step_time =  // the fit starts from that of the device profile
           scenarios::StepTimeConfig{{machine_of(scenario).cluster.step_time.front()}};
     whole_text_ = to_toml(scenario);
-    text_ = without_training(scenario);
+    text_ = to_toml(without_training(scenario));
     for (const std::string& key : options.keys) start_.push_back(starting_value(scenario, key));
     if (rows_.size() < start_.size())
       reject(fmt::format("found {} keys, but only {} measurement{}", start_.size(), rows_.size(),
@@ -228,14 +247,13 @@ class ClusterFit {
     }
   }
 
-  std::string without_training(Scenario scenario) const {
+  Scenario without_training(Scenario scenario) const {
     scenario.run.timing_only = true;
     scenario.run.stop_when = {};
     scenario.output.models = scenarios::StoredModels::kNone;
     scenario.output.messages.clear();
-    std::string text = to_toml(scenario);
     try {
-      scenarios::parse_scenario(text, {.file = options_.file});
+      return scenarios::parse_scenario(to_toml(scenario), {.file = options_.file});
     } catch (const base::InputError& error) {
       if (!error.problems().front().key.ends_with(".control")) throw;
       throw base::InputError(base::Problem{
@@ -243,7 +261,6 @@ class ClusterFit {
           .what = "its number of gossip rounds depends on the training, which a calibration skips",
           .allowed = "expected a scenario without consensus control"});
     }
-    return text;
   }
 
   // Returns false for integer keys. Tries both directions, since the value may be at a bound.
@@ -268,10 +285,11 @@ class ClusterFit {
   }
 
   Scenario scenario_of(const MeasuredStep& row, const std::vector<double>& x) const {
-    std::vector<std::string> overrides = changes(x);
-    overrides.insert(overrides.end(), row.overrides.begin(), row.overrides.end());
+    Overrides overrides = expansion_;
+    std::ranges::copy(changes(x), std::back_inserter(overrides));
+    std::ranges::copy(row.overrides, std::back_inserter(overrides));
     try {
-      return scenarios::parse_scenario(text_, {.file = options_.file}, overrides);
+      return without_training(load_(overrides));
     } catch (const base::InputError& error) {
       base::Problem first = error.problems().front();
       first.file = measured_.source;
@@ -323,6 +341,8 @@ class ClusterFit {
   const CalibrationOptions& options_;
   const MeasuredSteps& measured_;
   const std::vector<MeasuredStep>& rows_;
+  ScenarioLoader load_;
+  Overrides expansion_;  ///< see expand_profiles
   std::string whole_text_;                              ///< the resolved scenario
   std::string text_;                                    ///< the scenario in timing-only mode
   std::vector<std::string> start_;                      ///< starting value of each key
@@ -331,6 +351,17 @@ class ClusterFit {
 };
 
 }  // namespace
+
+// If the first measurement doesn't help, loading the scenario alone reports what is wrong with it.
+std::vector<std::string> needed_overrides(const ScenarioLoader& load,
+                                          const std::function<MeasuredSteps()>& read) {
+  Overrides needed;
+  base::AllProblems alone, with_row;
+  alone.of([&] { load({}); });
+  if (alone.all().empty()) return {};
+  with_row.of([&] { load(needed = read().rows.front().overrides); });
+  return with_row.all().empty() ? needed : Overrides();
+}
 
 Calibration calibrate(scenarios::Scenario scenario, const MeasuredSteps& measured,
                       const CalibrationOptions& options) {

@@ -22,12 +22,18 @@
 
 namespace consim::run {
 
+/// Loads the user's scenario with these overrides after the user's own.
+using ScenarioLoader = std::function<scenarios::Scenario(const std::vector<std::string>&)>;
+
 struct CalibrationOptions {
   std::vector<std::string> keys = {};  ///< keys of [cluster] to fit; empty: only compare
   std::string keys_name = "fit";       ///< names `keys` in messages
   std::string file = "scenario";       ///< names the scenario in messages
   /// Builds the learner whose work is counted. The default is make_task().
   std::function<Task(const scenarios::Scenario&)> make = {};
+  /// Gives a measurement's keys the effect of `--set`, so that defaults can follow from them.
+  /// Without it, they override the resolved scenario.
+  ScenarioLoader load = {};
 };
 
 struct FittedKey {
@@ -41,6 +47,11 @@ struct Calibration {
   std::string scenario;             ///< the scenario with the fitted values, as TOML
   std::vector<std::string> notes;   ///< on keys that the measurements don't determine
 };
+
+/// Returns the overrides without which the scenario is invalid: none, or those of the first
+/// measurement. `read` is only called in that case.
+std::vector<std::string> needed_overrides(const ScenarioLoader& load,
+                                          const std::function<MeasuredSteps()>& read);
 
 Calibration calibrate(scenarios::Scenario scenario, const MeasuredSteps& measured,
                       const CalibrationOptions& options);

@@ -77,17 +77,24 @@ std::optional<double> time_unit_of(std::string_view name) {
   return unit;
 }
 
-// Returns the scenario key that a column names, or "". A name with a dot is treated as a key even
-// if it is invalid.
-std::string key_of_column(std::string_view name) {
+// Returns the scenario key that a column spells out, or "". A name with a dot is treated as a key
+// even if it is invalid.
+std::string whole_key(std::string_view name) {
   const auto is_key = [](const std::string& path) {
     const auto& keys = scenarios::scenario_keys();
     return std::ranges::find(keys, path, &scenarios::ScenarioKey::path) != keys.end();
   };
   for (const std::string& key : {std::string(name), to_lowercase(name)})
     if (is_key(key)) return key;
-  if (name.find('.') != std::string_view::npos) return std::string(name);
-  return scenarios::intended_key(base::joined(words_of_name(name), "_"));
+  return std::string(name.find('.') != std::string_view::npos ? name : "");
+}
+
+// The last part of a key suffices, unless another column of the header spells that key out.
+std::string key_of_column(std::string_view name, std::span<const Field> header) {
+  if (std::string key = whole_key(name); !key.empty()) return key;
+  const std::string key = scenarios::intended_key(base::joined(words_of_name(name), "_"));
+  const auto spells_it = [&](const Field& field) { return to_lowercase(field.text) == key; };
+  return std::ranges::any_of(header, spells_it) ? "" : key;
 }
 
 class StepTimesReader {
@@ -130,10 +137,11 @@ class StepTimesReader {
 
   // Returns the index of the time column if the row is a header that has one.
   std::optional<std::size_t> place_of_times(std::span<const Field> row) const {
+    const auto is_exact = [](const Field& field) { return to_lowercase(field.text) == kTimeColumn; };
+    const bool has_exact = std::ranges::any_of(row, is_exact);
     std::optional<std::size_t> place;
     for (std::size_t k = 0; k < row.size(); ++k) {
-      if (to_lowercase(row[k].text) == kTimeColumn) return k;
-      if (!time_unit_of(row[k].text)) continue;
+      if (has_exact ? !is_exact(row[k]) : !time_unit_of(row[k].text)) continue;
       if (place)
         refuse(row[k].offset,
                fmt::format("found times in both \"{}\" and \"{}\"", row[*place].text, row[k].text),
@@ -167,7 +175,7 @@ class StepTimesReader {
   void take_names(std::span<const Field> row, std::size_t times) {
     for (std::size_t k = 0; k < row.size(); ++k) {
       const std::string name(row[k].text);
-      Column column{.key = name.empty() || k == times ? "" : key_of_column(name)};
+      Column column{.key = name.empty() || k == times ? "" : key_of_column(name, row)};
       if (k == times) column.seconds = *time_unit_of(name);
       if (column.key.empty() && k != times && !name.empty()) left_out_.push_back(name);
       const auto before = std::ranges::find(columns_, column.key, &Column::key);

@@ -14,8 +14,14 @@ namespace {
 
 using PairColumns = topologies::Columns;
 
-// Returns 2 if a header names the quantity, 1 if it has one of its units, and otherwise 0.
+// Returns 4 if a header is the name of the quantity, 3 if it is another word for it, 2 if it
+// contains either, 1 if it has one of its units, and otherwise 0.
 int header_match(const std::string& header, const LinkColumn& column) {
+  const auto is = [&](std::string_view word) { return column.is_called(word, header); };
+  if (is(column.name)) return 4;
+  if (is(column.synonym) ||
+      (&column == &kLatencyColumn ? is("rtt") || is("ping") : is("throughput")))
+    return 3;
   const std::string name = lowercase_name(header);
   const auto has = [&](std::string_view word) { return name.find(word) != std::string::npos; };
   if (has(column.name) || has(column.synonym) ||
@@ -82,7 +88,7 @@ std::size_t pair_value_column(const TextRow& header, const PairColumns& ends,
     reject_matrix(
         fmt::format("{} of the columns \"{}\" may hold the {}", best.empty() ? "none" : "each",
                     base::joined(best.empty() ? header : best, "\", \""), column.name),
-        fmt::format("expected one column with \"{}\" in its name", column.name));
+        fmt::format(R"(expected one column called "{}", which a unit may follow)", column.name));
   std::erase(rest, best[0]);
   if (!rest.empty())
     table.notes.push_back(fmt::format(R"(the {} is read from "{}", and not from "{}")", column.name,
