@@ -15,7 +15,9 @@
 #include "run/inputs/input_files.h"
 #include "run/resume/numerics.h"
 #include "scenarios/loading/load.h"
+#include "sim/cluster/client_speeds.h"
 #include "sim/cluster/network_cost.h"
+#include "sim/cluster/server_transfers.h"
 #include "sim/record/timing_rows.h"
 #include "topologies/report.h"
 
@@ -115,6 +117,13 @@ std::int64_t average_nanoseconds(const sim::Cluster& cluster) {
     return -1;
   }
   const base::Bytes size = cluster.message_size;
+  if (sim::ServerTransfers::is_needed(cluster)) return server_average_time(cluster, size).count();
+  if (has_client_links(cluster))  // among the first clients
+    return cluster.nodes > sim::kMaxButterflyNodes &&
+                   (cluster.all_reduce == sim::AllReduce::kButterfly ||
+                    cluster.nodes > scenarios::kMaxFlowNodes)
+               ? -1
+               : average_nanoseconds(in_step(cluster, 0));
   return (cluster.server_bandwidth ? server_cost(cluster, size)
                                    : all_reduce_cost(cluster, cluster.all_reduce, size))
       .duration.count();

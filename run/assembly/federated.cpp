@@ -1,5 +1,7 @@
 #include "run/assembly/federated.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <map>
 
@@ -57,13 +59,41 @@ void check_server(const NetworkConfig& network) {
   };
   if (network.upload)
     reject("a parameter server can't be combined with cluster.network.upload",
-           "remove one of the two keys");
+           "remove one of the two keys; cluster.client_speeds.upload works with a server");
   if (network.sharing == sim::Sharing::kFlows)
     reject("sharing = \"flows\" can't simulate a parameter server",
            "expected sharing = \"nic\" or \"none\"");
   if (network.bucket.count > 0)
     reject("a parameter server replaces the all-reduce, which gradient buckets need",
            "remove this key or cluster.network.bucket");
+}
+
+void check_client_speeds(const Scenario& scenario, const PhaseParts& phase) {
+  const auto reject = [](const std::string& what, const std::string& allowed) {
+    throw base::InputError({.key = "cluster.client_speeds", .what = what, .allowed = allowed});
+  };
+  const NetworkConfig& network = scenario.cluster.network;
+  const bool has_links = scenario.cluster.has_client_links();
+  if (const auto* budget = phase.algorithm.control.get<sim::RoundBudget>();
+      budget != nullptr && budget->time && has_links)
+    reject("gossip rounds differ in their times, but the control has a time budget",
+           "expected a budget in bytes, or gossip_rounds");
+  if (!may_all_reduce(phase)) return;
+  const int count = nodes(scenario.topology);
+  const int most =
+      network.collective == sim::AllReduce::kButterfly ? sim::kMaxButterflyNodes : kMaxFlowNodes;
+  if (!network.server_bandwidth && has_links && count > most)
+    reject(fmt::format("this all-reduce can't be simulated on the links of {} clients", count),
+           fmt::format("expected at most {} nodes, or cluster.network.server_bandwidth", most));
+  if (!network.server_bandwidth) return;
+  if (network.loss.probability > 0)
+    reject("with a server, it can't be combined with cluster.network.loss",
+           "remove the loss, and lower the clients' bandwidths instead");
+  const auto rule = rule_of(phase.algorithm);
+  const auto is_delayed = [](const sim::Exchange& one) { return one.delay > 0; };
+  if (sim::is_asynchronous(rule->mixing()) || std::ranges::any_of(all_exchanges(*rule), is_delayed))
+    reject("with a server, clients wait for each average, but the algorithm trains meanwhile",
+           "expected synchronous averages without a delay, or no server");
 }
 
 }  // namespace
@@ -132,6 +162,8 @@ std::int64_t client_state_bytes(const Scenario& scenario, const Assembly& parts)
 
 void check_federated(const Scenario& scenario, const Assembly& parts) {
   if (scenario.cluster.network.server_bandwidth) check_server(scenario.cluster.network);
+  for (const PhaseParts& phase : parts.phases)
+    if (scenario.cluster.client_speeds) check_client_speeds(scenario, phase);
   for (std::size_t i = 0; parts.clients_take_turns && i < parts.phases.size(); ++i)
     check_client_variables(scenario, parts, i);
   if (!parts.machine.learner || !parts.machine.learner->layout().has_round_hooks) return;

@@ -1,4 +1,5 @@
-// The notes on a round's keys, and on state that passes from one client to the next (federated.h).
+// The notes on a round's keys, on state that passes from one client to the next, and on the speeds
+// of clients (federated.h).
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -9,6 +10,7 @@
 #include "run/assembly/federated.h"
 #include "run/assembly/private_state.h"
 #include "sim/algorithms/list.h"
+#include "sim/cluster/nodes/profiles.h"
 #include "sim/learning/learner/custom_optimizer.h"
 
 namespace consim::run {
@@ -197,10 +199,64 @@ class RoundNotes {
   std::string table_;
 };
 
+// Names the keys that make nodes differ, although a user who samples clients probably means those.
+void add_slot_notes(const ClusterConfig& cluster, std::vector<std::string>& notes) {
+  const auto add = [&](const char* key, bool is_set, const char* instead) {
+    if (is_set)
+      notes.push_back(fmt::format(
+          "cluster.{} belongs to the nodes, whichever clients are sampled; for clients, use "
+          "cluster.{}",
+          key, instead));
+  };
+  const auto differ = [](const auto& list) {
+    return std::ranges::count(list, list.front()) < std::ssize(list);
+  };
+  if (!cluster.has_client_steps()) {
+    const char* const instead = "client_speeds.step_time";
+    add("stragglers", !std::holds_alternative<sim::NoStragglers>(cluster.stragglers), instead);
+    add("step_time", cluster.step_time && differ(cluster.step_time->nominal), instead);
+    add("device", !cluster.step_time && differ(cluster.device), instead);
+  }
+  const NetworkConfig& network = cluster.network;
+  add("network.port", network.port && differ(*network.port), "client_speeds.download and upload");
+  add("network.upload", network.upload && differ(*network.upload), "client_speeds.upload");
+}
+
+// Names the keys of the nodes and the network that the clients' speeds replace.
+void add_speed_notes(const Scenario& scenario, std::vector<std::string>& notes) {
+  const ClusterConfig &cluster = scenario.cluster, usual;
+  for (const std::string& note : cluster.client_speeds->notes)
+    notes.push_back("cluster.client_speeds.table: " + note);
+  const sim::ClientProperties own = cluster.client_speeds->merged();
+  const NetworkConfig& network = cluster.network;
+  const sim::LinkProfile link = sim::load_link(kDefaultLink);  // it completes a single given key
+  const bool steps = own.step_time.any(), rates = own.download.any() && own.upload.any();
+  std::vector<std::string> keys;
+  for (const auto& [key, is_replaced] : std::initializer_list<std::pair<const char*, bool>>{
+           {"cluster.step_time", steps && cluster.step_time},
+           {"cluster.device", steps && cluster.device != usual.device},
+           {"cluster.precision", steps && cluster.precision != usual.precision},
+           {"cluster.stragglers", steps && cluster.stragglers != usual.stragglers},
+           {"optimizer.foreach", steps && !scenario.optimizer.foreach},
+           {"cluster.network.link",
+            own.latency.any() && rates && network.link.value_or(kDefaultLink) != kDefaultLink},
+           {"cluster.network.latency",
+            own.latency.any() && network.latency.value_or(link.latency) != link.latency},
+           {"cluster.network.bandwidth",
+            rates && network.bandwidth.value_or(link.bandwidth) != link.bandwidth},
+           {"cluster.network.nccl", own.has_links() && network.nccl}})
+    if (is_replaced) keys.emplace_back(key);
+  if (!keys.empty())
+    notes.push_back(
+        base::no_effect(keys, "cluster.client_speeds gives the clients their own speeds"));
+}
+
 }  // namespace
 
 std::vector<std::string> federated_notes(const Scenario& scenario, const Assembly& parts) {
   std::vector<std::string> notes;
+  if (parts.clients_take_turns) add_slot_notes(scenario.cluster, notes);
+  if (scenario.cluster.client_speeds) add_speed_notes(scenario, notes);
   for (std::size_t i = 0; i < parts.phases.size(); ++i) {
     const RoundNotes of_phase(scenario, parts, i);
     for (std::string& note :

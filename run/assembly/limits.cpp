@@ -7,6 +7,7 @@
 
 #include "base/errors.h"
 #include "run/assembly/overlap.h"
+#include "sim/cluster/client_speeds.h"
 #include "sim/cluster/resends.h"
 #include "sim/kernel/buckets.h"
 
@@ -112,7 +113,26 @@ void check_buckets(const Assembly& parts) {
   throw base::InputError(
       {.key = "cluster.network.bucket",
        .what = fmt::format("divides a message of gossip into {} buckets", buckets),
-       .allowed = fmt::format("expected at most {}; use larger buckets", sim::kMaxBucketsPerMessage)});
+       .allowed =
+           fmt::format("expected at most {}; use larger buckets", sim::kMaxBucketsPerMessage)});
+}
+
+// Bounds the activities of clients by those on a cluster whose nodes are all as slow as the
+// slowest.
+void check_slowest_client(sim::Cluster cluster) {
+  const std::string key = "cluster.client_speeds";
+  const sim::ClientSpeeds& speeds = *cluster.speeds;
+  for (const base::Duration time : speeds.step_time)
+    require_short(base::seconds(time), key, "a step of a client");
+  sim::LinkModel& link = cluster.link;
+  for (const base::Duration time : speeds.latency) link.latency = std::max(link.latency, 2 * time);
+  for (const auto* rates : {&speeds.download, &speeds.upload})
+    for (const base::Bandwidth rate : *rates) link.bandwidth = std::min(link.bandwidth, rate);
+  if (has_client_links(cluster))
+    require_short(
+        base::seconds(link.latency) + all_reduce_bound(cluster).seconds +
+            static_cast<double>(cluster.message_size.count) / link.bandwidth.bytes_per_second,
+        key, "an exchange with the slowest client");
 }
 
 }  // namespace
@@ -128,6 +148,7 @@ void check_all_reduce(const sim::Cluster& cluster) {
 
 void check_durations(const Scenario& scenario, const Assembly& parts) {
   const ClusterConfig& cluster = scenario.cluster;
+  if (cluster.client_speeds) check_slowest_client(parts.machine.cluster);
   check_buckets(parts);
   if (const auto& server = cluster.network.server_bandwidth)
     require_short(static_cast<double>(parts.machine.cluster.message_size.count) *

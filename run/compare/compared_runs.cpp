@@ -161,6 +161,8 @@ std::string note_of_pilots(const ResultFiles& files) {
 }
 
 bool is_table_in(const scenarios::Scenario& scenario, const std::string& path) {
+  if (const auto& speeds = scenario.cluster.client_speeds; speeds && speeds->table == path)
+    return true;
   if (const auto* regions = std::get_if<sim::RegionFabric>(&scenario.cluster.network.fabric))
     for (const auto* matrix : {&regions->latency, &regions->bandwidth})
       if (*matrix && (*matrix)->path == path) return true;

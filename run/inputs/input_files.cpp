@@ -159,6 +159,8 @@ InputFiles inputs_of(const Scenario& scenario, AddDataset add_dataset = add_data
   for (std::size_t i = 0; i < phases && i < scenario.phase.size(); ++i)
     if (const auto& own = scenario.phase[i].topology)
       add_topology(files, fmt::format("phase.{}.topology", i), *own);
+  if (const auto& speeds = scenario.cluster.client_speeds; speeds && speeds->table)
+    files.push_back({"cluster.client_speeds.table", *speeds->table, hash_of_bytes});
   const sim::FabricConfig& fabric = scenario.cluster.network.fabric;
   if (const auto* file = std::get_if<sim::FabricFile>(&fabric))
     files.push_back({"cluster.network.fabric.path", file->path, hash_of_bytes});

@@ -106,7 +106,9 @@ Format<ClientSpeedsConfig> ClientSpeedsConfig::format() {
 }
 
 ClientProperties ClientSpeedsConfig::merged() const {
-  const auto either = [&](auto member) { return (keys.*member).any() ? keys.*member : columns.*member; };
+  const auto either = [&](auto member) {
+    return (keys.*member).any() ? keys.*member : columns.*member;
+  };
   return {either(&ClientProperties::step_time), either(&ClientProperties::latency),
           either(&ClientProperties::download), either(&ClientProperties::upload)};
 }

@@ -83,7 +83,8 @@ Cluster in_step(Cluster cluster, std::int64_t step) {
     }
     cluster.fabric = std::move(star);
     cluster.link.sharing = Sharing::kFlows;
-    if (cluster.nccl) cluster.nccl = {cluster.link, cluster.fabric, {}, 1, 1, 1, cluster.nccl->transport};
+    if (cluster.nccl)
+      cluster.nccl = {cluster.link, cluster.fabric, {}, 1, 1, 1, cluster.nccl->transport};
   }
   cluster.speeds.reset();
   return cluster;

@@ -64,13 +64,15 @@ class ClientTable {
                                          .allowed = std::move(allowed)});
   }
   void note(const std::string& text) {
-    if (!text.empty() && std::ranges::count(config_.notes, text) == 0) config_.notes.push_back(text);
+    if (!text.empty() && std::ranges::count(config_.notes, text) == 0)
+      config_.notes.push_back(text);
   }
 
-  // Returns the lowercase letters and digits of a text.
+  // Returns a text in lowercase, without spaces, underscores, hyphens and brackets.
   static std::string bare(std::string_view text) {
     std::string name = lowercase_name(text);
-    std::erase_if(name, [](char c) { return std::string_view(" _-()[]").find(c) != std::string_view::npos; });
+    std::erase_if(
+        name, [](char c) { return std::string_view(" _-()[]").find(c) != std::string_view::npos; });
     return name;
   }
 
@@ -78,17 +80,14 @@ class ClientTable {
   std::optional<std::size_t> find(std::string_view name, const LinkColumn& kind) {
     std::optional<std::size_t> found;
     for (std::size_t i = 0; i < header_.size(); ++i) {
-      const std::string header = bare(header_[i].text), unit = bare(kind.unit_in(header_[i].text));
+      const std::string_view text = header_[i].text;
+      const std::string header = bare(text), unit = bare(kind.unit_in(text));
+      const std::string title = bare(text.substr(0, text.find_first_of("([")));
       const auto matches = [&](const char* suffix) {
         const std::string stem = bare(name) + suffix;
-        return header == stem + unit || header == stem + "in" + unit;
+        return title == stem || header == stem + unit || header == stem + "in" + unit;
       };
-      if (std::ranges::none_of(std::array{"", "bandwidth", "speed", "id"}, matches)) {
-        if (header.starts_with(bare(name)) && header_[i].text.find_first_of("([") != std::string_view::npos && unit.empty())
-          reject(header_[i].offset, fmt::format("\"{}\" has no known unit", header_[i].text),
-                 std::string(kind.allowed));
-        continue;
-      }
+      if (std::ranges::none_of(std::array{"", "bandwidth", "speed", "id"}, matches)) continue;
       if (found)
         reject(header_[i].offset,
                fmt::format(R"(both "{}" and "{}" give the {})", header_[*found].text,
@@ -113,7 +112,8 @@ class ClientTable {
     for (Row& row : rows_) {
       const Field id = row[*column];
       const double client = table_.number(id.text).value_or(-1);
-      if (client < 0 || client != std::floor(client) || client >= static_cast<double>(rows_.size()) ||
+      if (client < 0 || client != std::floor(client) ||
+          client >= static_cast<double>(rows_.size()) ||
           !sorted[static_cast<std::size_t>(client)].empty())
         reject(id.offset, fmt::format("found the client \"{}\"", id.text),
                fmt::format("expected each of 0 to {} once; without this column, the rows are the "

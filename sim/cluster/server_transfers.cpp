@@ -19,8 +19,8 @@ struct ServerFlow {
   double rate = 0, left = 1, lost = 0;
 };
 
-// Advances the flows, which are sorted by their limits, until one ends or `most` has passed. Returns
-// the time that has passed.
+// Advances the flows, which are sorted by their limits, until one ends or `most` has passed.
+// Returns the time that has passed.
 double advance_flows(std::vector<ServerFlow>& flows, double capacity, double most) {
   auto others = static_cast<double>(flows.size());
   for (ServerFlow& flow : flows) {
@@ -119,7 +119,8 @@ std::optional<ServerTransfers::Closing> ServerTransfers::closing(const Wanted& w
   const auto last = ends.begin() + enough - 1;
   std::ranges::nth_element(ends, last);
   const base::Time latest = *last + wanted.grace;
-  return {{*last, std::ssize(ends) < wanted.all ? latest : std::min(latest, std::ranges::max(ends))}};
+  return {
+      {*last, std::ssize(ends) < wanted.all ? latest : std::min(latest, std::ranges::max(ends))}};
 }
 
 std::vector<ServerTransfer> ServerTransfers::close(base::Time now) {

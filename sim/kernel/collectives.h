@@ -125,7 +125,8 @@ class Collectives {
   /// Cached costs of collectives among all members.
   std::map<std::tuple<AllReduce, bool, base::Bytes, std::int64_t>, CollectiveCost> costs_;
   std::optional<ServerTransfers> server_;
-  base::Time next_check_ = base::kStart;  ///< of the open average, if check_uploads has asked for one
+  base::Time next_check_ =
+      base::kStart;  ///< of the open average, if check_uploads has asked for one
 };
 
 }  // namespace consim::sim

@@ -3,6 +3,8 @@
 #include <bit>
 #include <cmath>
 
+#include "sim/cluster/client_speeds.h"
+
 namespace consim::sim {
 namespace {
 
@@ -17,7 +19,7 @@ constexpr std::uint8_t kNeeded = 2;
 CriticalPath::CriticalPath(const Cluster& cluster)
     : cluster_(cluster),
       links_(cluster),
-      is_plain_(!links_.any() && cluster.loss.probability == 0),
+      is_plain_(!links_.any() && cluster.loss.probability == 0 && !cluster.speeds),
       timeline_(
           std::min(kLongestTimeline, kTimelinePerNode * static_cast<std::size_t>(cluster.nodes))),
       slots_(static_cast<std::size_t>(cluster.nodes), std::vector<Slot>(4)),
@@ -40,11 +42,20 @@ void CriticalPath::make_room(const Event& event) {
   }
 }
 
+void CriticalPath::schedules(const Event& event, std::span<const Delay> delays) {
+  Id parent = here();
+  for (const Delay& delay : delays)
+    parent =
+        extend(parent, delay, delay.cause == Cause::kOutage ? Role::kDelay : Role::kCollective);
+  put(event, parent);
+}
+
 void CriticalPath::sends_with_care(const Event& message, const Sending& before) {
   const Loss& loss = cluster_.loss;
   const std::int64_t sent = copies(loss, cluster_.seed, place_of(message));
   if (links_.any()) links_.add({message.source, message.target, {sent * message.size().count}});
   Id parent = after_outage(message.source, before.offline);
+  parent = extend(parent, {Cause::kTransfer, 0, 0, before.download}, Role::kCollective);
   parent = extend(parent, {Cause::kTransfer, message.source, message.source, before.on_host});
   parent = extend(parent, {Cause::kLatency, 0, 0, before.start});
   const std::int64_t failed =
@@ -52,10 +63,17 @@ void CriticalPath::sends_with_care(const Event& message, const Sending& before) 
   if (failed > 0) {
     const auto [latency, transfer, rest] =
         links_.split({message.source, message.target, message.size()}, base::kMaxModeledDuration);
-    const base::Duration copy = latency.duration + transfer.duration - cluster_.link.overhead;
+    const base::Duration copy = has_client_links(cluster_)
+                                    ? before.latency + before.transfer
+                                    : latency.duration + transfer.duration - cluster_.link.overhead;
     const base::Duration lost =
         times(failed, loss.timeout) + (sent > 1 ? times(sent - 1, copy) : base::Duration{});
     parent = extend(parent, {Cause::kLoss, message.source, message.target, lost});
+  }
+  if (has_client_links(cluster_)) {
+    const NodeId from = message.source;
+    parent = extend(parent, {Cause::kLatency, from, from, cluster_.link.overhead + before.latency});
+    parent = extend(parent, {Cause::kTransfer, from, from, before.transfer});
   }
   put(message, parent);
 }
@@ -151,7 +169,9 @@ void CriticalPath::collect(bool always_folds) {
 void CriticalPath::add_delays(Id id, Result& sums) {
   const Activity& one = at(id);
   const base::Duration duration = one.end - at(one.parent).end;
-  if (one.role == Role::kMessage)
+  if (one.role == Role::kMessage && has_client_links(cluster_))  // see sends_with_care
+    sums.delays.push_back({Cause::kQueueing, 0, 0, duration});
+  else if (one.role == Role::kMessage)
     for (const Delay& part : links_.split({one.from, one.to, one.size}, duration))
       sums.delays.push_back(part);
   else

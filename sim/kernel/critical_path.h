@@ -46,6 +46,9 @@ class CriticalPath {
     base::Duration offline = {};
     base::Duration on_host = {};  ///< serialization and uploads (dispatch.h)
     base::Duration start = {};    ///< the overheads of earlier messages, and a library's start time
+    base::Duration download = {};  ///< of an average from the server (server_transfers.h)
+    /// Times of one copy between two clients' links, which `Links` can't derive from the nodes.
+    base::Duration latency = {}, transfer = {};
   };
   struct Result {
     std::vector<Delay> delays, collective_delays;  ///< merged (merge_delays)
@@ -81,6 +84,8 @@ class CriticalPath {
   void schedules(const Event& event, base::Duration offline = {}) {
     put(event, offline.count() == 0 ? here() : after_outage(event.source, offline));
   }
+  /// Overload for an event that follows these delays of a collective.
+  void schedules(const Event& event, std::span<const Delay> delays);
   void sends(const Event& message, const Sending& before) {
     if (is_plain_ && (before.offline + before.on_host + before.start).count() == 0) [[likely]]
       return put(message, here());
@@ -184,7 +189,7 @@ class CriticalPath {
 
   const Cluster& cluster_;
   Links links_;
-  bool is_plain_;         ///< whether there is neither a fabric nor message loss
+  bool is_plain_;         ///< whether there are no fabric, message loss or speeds of clients
   std::size_t timeline_;  ///< number of activities at the front of tree_ that are never removed
   std::vector<Activity> tree_ = {{}};  ///< parents precede their children
   /// By source: the parents of its pending events, in a ring buffer whose size is a power of two.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "sim/cluster/client_speeds.h"
 #include "sim/cluster/network_cost.h"
 #include "sim/kernel/critical_path.h"
 #include "sim/learning/swarm.h"
@@ -40,8 +41,9 @@ Engine::Engine(const Cluster& cluster, Parts parts)
       sizes_(std::move(parts.sizes)),
       steps_(parts.algorithm.steps().end),
       asynchronous_(parts.algorithm.asynchronous()),
+      has_client_links_(has_client_links(cluster)),
       nccl_ranks_(sends_with_nccl(cluster) ? cluster.nodes : 0),
-      network_(cluster.link, cluster.nodes),
+      network_(cluster.link.wire(), cluster.nodes),
       outages_(cluster.outages, cluster.nodes, cluster.seed),
       nodes_(static_cast<std::size_t>(cluster.nodes)),
       collectives_(cluster, sizes_),
@@ -169,12 +171,7 @@ void Engine::postpone(const Event& event, base::Time time, Cause cause) {
 // Schedules an event that a node causes for itself. It is `offline` for a part of the time.
 void Engine::schedule_own(NodeId node, base::Time time, Tag tag, EventClass event_class,
                           base::Duration offline) {
-  const Event event{.time = time,
-                    .target = node,
-                    .source = node,
-                    .sequence = at(node).sequence++,
-                    .tag = tag,
-                    .event_class = event_class};
+  const Event event = own_event(node, time, tag, event_class);
   if (path_ != nullptr) path_->schedules(event, offline);
   queue_.push(event);
 }
@@ -276,7 +273,10 @@ void Engine::check_loaded() const {
 }
 
 NodeTotals Engine::totals(NodeId node) const {
-  return nodes_[static_cast<std::size_t>(node)].totals(now_);
+  NodeTotals sum = nodes_[static_cast<std::size_t>(node)].totals(now_);
+  if (sum.idle.count() < 0)  // a download from the server is counted when it begins
+    sum.communication += std::exchange(sum.idle, {});
+  return sum;
 }
 
 std::int64_t Engine::steps_behind(NodeId node) const {
@@ -286,8 +286,36 @@ std::int64_t Engine::steps_behind(NodeId node) const {
 
 void Engine::compute(NodeId id, Compute intent) {
   if (intent.is_skipped) return wake(id, {}, intent.step);
-  occupy(id, intent.step, compute_time(cluster_, id, intent.step));
+  if (collectives_.server() != nullptr) [[unlikely]]
+    compute_after_download(id, intent.step);
+  else
+    occupy(id, intent.step, compute_time(cluster_, id, intent.step));
   if (swarm_ && at(id).computing) swarm_->compute(id, intent.step);
+}
+
+// The download is a part of the step, so a quorum that discards the step ends it too.
+void Engine::compute_after_download(NodeId id, std::uint32_t step) {
+  const ServerTransfer& download = collectives_.server()->download(id, step);
+  const base::Duration work = compute_time(cluster_, id, step);
+  if (!download.exists() || download.end() <= now_) return occupy(id, step, work);
+  const base::Time begin = download.end();
+  if (!reaches(begin)) return;
+  const base::Time end = outages_.any() ? outages_.end_of(id, begin, work) : begin + work;
+  if (!reaches(end)) return;
+  NodeAccount& node = at(id);
+  node.begin_compute(now_, end - begin - work);
+  node.step_began = begin;
+  node.communication += begin - now_;
+  const Event done = own_event(id, end, {step, 0}, EventClass::kComputeDone);
+  if (activities_ != nullptr) {
+    activities_->joins(done, {now_, begin}, {});
+    activities_->computes(id, step, {begin, end});
+  }
+  std::vector<Delay> delays;
+  download.add_rest(delays, id, now_);
+  delays.push_back({Cause::kOutage, id, id, node.interrupted});
+  if (path_ != nullptr) path_->schedules(done, delays);
+  queue_.push(done);
 }
 
 void Engine::occupy(NodeId id, std::uint32_t step, base::Duration work) {
@@ -308,24 +336,48 @@ void Engine::join(NodeId id, const Join& intent) {
   VersionId version = kNoVersion;
   if (swarm_ && intent.operand == Operand::kAverage) version = swarm_->share(id, intent.variables);
   if (swarm_ && intent.operand == Operand::kMeasure) version = swarm_->snapshot(id);
-  const auto [started, grace_end] =
-      collectives_.join({id, version, outbox_.group(intent)}, intent, now_, outages_);
-  if (started) begin(*started);
-  if (grace_end && reaches(*grace_end))
-    schedule_own(id, *grace_end, intent.tag, EventClass::kGraceOver);
+  proceed(id, intent.tag,
+          collectives_.join({id, version, outbox_.group(intent)}, intent, now_, outages_));
+}
+
+void Engine::proceed(NodeId id, Tag tag, const Collectives::Progress& progress) {
+  if (progress.started) begin(*progress.started);
+  if (!progress.grace_end || !reaches(*progress.grace_end)) return;
+  const Event event = own_event(id, *progress.grace_end, tag, EventClass::kGraceOver);
+  if (path_ != nullptr) path_->schedules(event, progress.delays);
+  queue_.push(event);
 }
 
 void Engine::end_grace(const Event& event) {
-  const auto started = collectives_.end_grace(event.tag, event.time, outages_);
-  if (path_ != nullptr) started ? path_->handles(event) : path_->drops(event);
-  if (!started) return;
+  const Collectives::Progress progress =
+      collectives_.server() != nullptr
+          ? collectives_.check_uploads(event.tag, event.time)
+          : Collectives::Progress{collectives_.end_grace(event.tag, event.time, outages_)};
+  const bool acts = progress.started || progress.grace_end;
+  if (path_ != nullptr) acts ? path_->handles(event) : path_->drops(event);
+  if (!acts) return;
   now_ = event.time;
-  begin(*started);
+  proceed(event.target, event.tag, progress);
+}
+
+// Counts the time of the uploads to a server, and releases those that came too late.
+void Engine::end_uploads(const Collectives::Started& average) {
+  for (NodeId node = 0; node < std::ssize(average.uploads); ++node) {
+    const ServerTransfer& one = average.uploads[static_cast<std::size_t>(node)];
+    if (one.begin >= now_) continue;
+    const base::Interval time{one.begin, std::min(one.end(), now_)};
+    at(node).communication += time.end - time.begin;
+    if (activities_ != nullptr)
+      activities_->joins({.target = node, .tag = average.what.tag}, time, {});
+  }
+  for (const VersionId version : average.abandoned)
+    if (swarm_) swarm_->drop(version);
 }
 
 // Issues the collective's tensor work, and charges it to its nodes from now on.
 void Engine::begin(const Collectives::Started& collective) {
-  const auto& [what, nodes, versions, weights, cost, end] = collective;
+  const auto& [what, nodes, versions, weights, cost, end, abandoned, uploads] = collective;
+  end_uploads(collective);
   if (what.quorum > 0) algorithm_.has_begun(what.tag);
   if (!reaches(end) || (what.operand == Operand::kMeasure && !decide(collective))) return;
   const VersionId mean = swarm_ && what.operand == Operand::kAverage
@@ -416,10 +468,12 @@ void Engine::report_ended() {
 
 void Engine::discard_gradient(NodeId id, std::uint32_t step) {
   NodeAccount& node = at(id);
+  const base::Time from = std::max(now_, node.step_began);  // after a download from the server
+  node.communication -= from - now_;
   if (outages_.any()) {  // subtract the outages of this step that still lie ahead
     const base::Time end = node.step_began + compute_time(cluster_, id, step) + node.interrupted;
-    for (const base::Interval& away : outages_.in(id, {now_, end}))
-      node.interrupted -= away.end - std::max(away.begin, now_);
+    for (const base::Interval& away : outages_.in(id, {from, end}))
+      node.interrupted -= away.end - std::max(away.begin, from);
   }
   node.end_compute(now_);
   if (swarm_) swarm_->drop_gradient(id);

@@ -15,8 +15,8 @@
 // without a version (sim/cluster/nodes/disturbances.h).
 //
 // A synchronous message waits for its receiver (rendezvous.h), and may be sent in buckets
-// (buckets.h). Every message then pays its sender's work (dispatch.h), the network, and NCCL's costs
-// if that is the cluster's library (sim/cluster/nccl_sends.h).
+// (buckets.h). Every message then pays its sender's work (dispatch.h), the network, and NCCL's
+// costs if that is the cluster's library (sim/cluster/nccl_sends.h).
 //
 // Simulated time does not depend on tensor computations: without a Swarm (`nullptr`), the same
 // events happen at the same times.
@@ -195,10 +195,21 @@ class Engine {
   void execute_intents(NodeId node);
   void schedule_own(NodeId node, base::Time time, Tag tag, EventClass event_class,
                     base::Duration offline = {});
+  Event own_event(NodeId node, base::Time time, Tag tag, EventClass event_class) {
+    return {.time = time,
+            .target = node,
+            .source = node,
+            .sequence = at(node).sequence++,
+            .tag = tag,
+            .event_class = event_class};
+  }
   void begin_step(NodeId node, std::uint32_t step);
   void compute(NodeId node, Compute intent);
   void join(NodeId node, const Join& intent);
+  void proceed(NodeId node, Tag tag, const Collectives::Progress& progress);
   void end_grace(const Event& event);
+  void compute_after_download(NodeId node, std::uint32_t step);
+  void end_uploads(const Collectives::Started& average);
   void begin(const Collectives::Started& collective);
   void report_collective(std::span<const NodeId> nodes, base::Interval time,
                          const Breakdown& breakdown);
@@ -232,9 +243,7 @@ class Engine {
   bool is_lost(const Event& message) const;
   std::int64_t copies_of(const Event& message) const;
   base::Bytes size_of(NodeId node, const Send& intent) const;
-  base::Duration latency_of(const Event& message) {
-    return flows_ ? flows_->latency(message) : cluster_.link.latency;
-  }
+  base::Duration latency_of(const Event& message);
   base::Bandwidth rate_of(const Event& message);
   SendCost library_cost(const Event& message, int nccl_ranks);
   std::optional<base::Time> turn_of(const Event& message);
@@ -251,6 +260,7 @@ class Engine {
   void limit(const Event& message, base::Time ready, const SendCost& cost);
   void depart(Event message, int nccl_ranks);
   void enter_network(Event& message, base::Time begin, std::int64_t copies);
+  base::Time carry_between_clients(const Event& message, base::Time begin);
   void packet_arrived(Event message);
   void message_received(const Event& message);
   void deliver(const Event& message);
@@ -266,9 +276,10 @@ class Engine {
   ActivityObserver* activities_;
   CriticalPath* path_;
   MessageSizes sizes_;
-  std::uint32_t steps_;  ///< total number of logical steps
-  bool asynchronous_;    ///< cached Algorithm::asynchronous()
-  int nccl_ranks_;       ///< 0 unless NCCL sends the algorithm's messages
+  std::uint32_t steps_;    ///< total number of logical steps
+  bool asynchronous_;      ///< cached Algorithm::asynchronous()
+  bool has_client_links_;  ///< see sim/cluster/client_speeds.h
+  int nccl_ranks_;         ///< 0 unless NCCL sends the algorithm's messages
   /// Whether the run began before checkpoint format 16. It then continues as it began: messages
   /// leave at once and whole, without NCCL's costs.
   bool is_legacy_ = false;

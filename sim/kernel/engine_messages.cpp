@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "sim/cluster/client_speeds.h"
 #include "sim/kernel/critical_path.h"
 #include "sim/kernel/engine.h"
 #include "sim/learning/swarm.h"
@@ -26,9 +27,9 @@ struct MessageFields {
 // next copy of the event would then wait for those stores.
 void set_fields(Event& event, const MessageFields& fields) {
   static_assert(std::endian::native == std::endian::little && sizeof(Event) == 40);
-  const std::uint64_t flags = std::uint64_t{fields.event_class} |
-                              std::uint64_t{fields.is_matched} << 3 |
-                              std::uint64_t{fields.kind} << 4 | std::uint64_t{fields.is_awaited} << 7;
+  const std::uint64_t flags =
+      std::uint64_t{fields.event_class} | std::uint64_t{fields.is_matched} << 3 |
+      std::uint64_t{fields.kind} << 4 | std::uint64_t{fields.is_awaited} << 7;
   const std::uint64_t word = fields.size | flags << kSizeBits;
   std::memcpy(reinterpret_cast<std::byte*>(&event) + sizeof(Event) - sizeof word, &word,
               sizeof word);
@@ -42,6 +43,16 @@ void set_class(Event& event, EventClass event_class) {
 std::uint64_t checked(base::Bytes size) {
   CONSIM_ASSERT(static_cast<std::uint64_t>(size.count) >> kSizeBits == 0, size.count);
   return static_cast<std::uint64_t>(size.count);
+}
+
+// A model for a newly sampled client comes from a client of the previous step.
+std::uint32_t step_of_sender(const Event& message) {
+  return message.tag.step - (message.kind == EventKind::kClientModel ? 1 : 0);
+}
+
+ClientLink between_clients(const Cluster& cluster, const Event& message) {
+  return between(cluster, link_of(cluster, message.source, step_of_sender(message)),
+                 link_of(cluster, message.target, message.tag.step));
 }
 
 }  // namespace
@@ -64,8 +75,17 @@ base::Bytes Engine::size_of(NodeId id, const Send& intent) const {
   return {size};
 }
 
+inline base::Duration Engine::latency_of(const Event& message) {
+  if (has_client_links_) return between_clients(cluster_, message).latency;
+  return flows_ ? flows_->latency(message) : cluster_.link.latency;
+}
+
 // Returns the rate of the message on an otherwise idle network.
 base::Bandwidth Engine::rate_of(const Event& message) {
+  if (has_client_links_) {
+    const ClientLink link = between_clients(cluster_, message);
+    return std::min(link.upload, link.download);
+  }
   return flows_ ? flows_->bandwidth(message) : cluster_.link.bandwidth;
 }
 
@@ -182,6 +202,18 @@ base::Bytes Engine::finish_buckets(NodeId node, Tag tag) {
   return {buckets.sent * buckets.each.count};
 }
 
+// Returns when the last byte arrives. The two clients of a hand-over have their links to
+// themselves, while the nodes' ports may still serve other clients.
+base::Time Engine::carry_between_clients(const Event& message, base::Time begin) {
+  const auto [latency, download, upload] = between_clients(cluster_, message);
+  const std::int64_t copies = copies_of(message);
+  const Network::Passage way{latency, times(copies, base::transfer_time(message.size(), upload)),
+                             times(copies, base::transfer_time(message.size(), download))};
+  if (cluster_.link.sharing == Sharing::kNone || message.kind == EventKind::kClientModel)
+    return begin + latency + std::max(way.sending, way.receiving);
+  return network_.carry({message.source, message.target}, begin, way);
+}
+
 // Sets the time and the class of the message's next event. That is the arrival of its last byte if
 // it is known already, and otherwise of its first byte. Lost copies are sent first.
 inline void Engine::enter_network(Event& message, base::Time begin, std::int64_t copies) {
@@ -193,7 +225,11 @@ inline void Engine::enter_network(Event& message, base::Time begin, std::int64_t
   const bool is_prompt = begin == now_ && copies == 1 && timeouts.count() == 0;
   const bool is_known =
       sharing == Sharing::kNone || (sharing == Sharing::kNic && message.is_matched && is_prompt);
-  if (sharing == Sharing::kNone)
+  if (has_client_links_) [[unlikely]] {
+    message.time = begin + (copies > 1 ? times(copies - 1, latency_of(message)) : base::Duration{});
+    message.time = is_known ? carry_between_clients(message, message.time)
+                            : message.time + latency_of(message);
+  } else if (sharing == Sharing::kNone)
     message.time = network_.deliver_directly(begin, message.size(), copies);
   else if (is_known)
     message.time = network_.carry({message.source, message.target}, begin, message.size());
@@ -207,8 +243,8 @@ inline void Engine::enter_network(Event& message, base::Time begin, std::int64_t
 
 // Adds the limits of the message's connection, if it has any.
 void Engine::limit(const Event& message, base::Time ready, const SendCost& cost) {
-  const bool is_bucket = message.is_awaited && !buckets_.empty() &&
-                         buckets_of(message.source).belong_to(message.tag);
+  const bool is_bucket =
+      message.is_awaited && !buckets_.empty() && buckets_of(message.source).belong_to(message.tag);
   const base::Bandwidth rate = rate_of(message);
   if (!is_bucket && cost.rate >= rate) return;
   connections_.add(message, {ready, cost.start + latency_of(message), std::min(rate, cost.rate),
@@ -221,8 +257,17 @@ void Engine::depart(Event message, int nccl_ranks) {
   NodeAccount& sender = at(from);
   message.sequence = sender.sequence;
   // The sender can be offline at the start of the run, or when its receiver arrives.
-  const base::Time back = online(from), begin = std::max(back, message.time);
+  const base::Time back = online(from);
+  base::Time begin = std::max(back, message.time);
   CriticalPath::Sending sending{.offline = back - now_};
+  if (ServerTransfers* server = collectives_.server()) [[unlikely]]
+    if (const ServerTransfer& model = server->download(from, step_of_sender(message));
+        model.exists() && model.end() > begin)
+      begin += sending.download = std::min(model.end(), base::kEndOfTime) - begin;
+  if (has_client_links_) [[unlikely]] {
+    sending.latency = latency_of(message);
+    sending.transfer = base::transfer_time(message.size(), rate_of(message));
+  }
   base::Time ready = begin;
   if (dispatch_) [[unlikely]] {
     const Transfer transfer{from, to, message.size()};
@@ -253,7 +298,8 @@ void Engine::depart(Event message, int nccl_ranks) {
 
 void Engine::packet_arrived(Event message) {
   if (flows_) return flows_->begin(message);
-  message.time = message.is_matched
+  message.time = has_client_links_ ? carry_between_clients(message, now_ - latency_of(message))
+                 : message.is_matched
                      ? network_.carry({message.source, message.target}, now_ - latency_of(message),
                                       message.size(), copies_of(message))
                      : network_.arrive(message.target, now_, message.size());
@@ -280,10 +326,10 @@ void Engine::message_received(const Event& message) {
 
 inline void Engine::deliver(const Event& message) {
   if (asynchronous_ && is_lost(message)) return;  // no node waits for it
-  algorithm_.on(message.target,
-                MessageReceived{message.tag, message.size(), message.version, message.source,
-                                message.kind},
-                outbox_);
+  algorithm_.on(
+      message.target,
+      MessageReceived{message.tag, message.size(), message.version, message.source, message.kind},
+      outbox_);
   execute_intents(message.target);
 }
 

@@ -7,6 +7,8 @@
 #include <map>
 #include <tuple>
 
+#include "sim/cluster/client_speeds.h"
+
 namespace consim::record {
 namespace {
 
@@ -24,7 +26,7 @@ std::vector<sim::LinkUse> port_uses(const sim::Engine& engine, const sim::Cluste
     const sim::NodeTotals totals = engine.totals(node);
     replies -= totals.bytes_sent;
     const auto most = static_cast<double>(std::max(totals.bytes_sent, totals.bytes_received));
-    if (most > 0)
+    if (most > 0 && !has_client_links(cluster))  // or else the node has no link of its own
       uses.push_back({node,
                       {"node", node},
                       {"switch", 0},
@@ -44,8 +46,8 @@ std::vector<sim::LinkUse> port_uses(const sim::Engine& engine, const sim::Cluste
 
 // Returns whether a delay of a collective is due to the link of a parameter server (server_cost).
 bool is_due_to_server(const sim::Cluster& cluster, Cause cause) {
-  return cause == Cause::kQueueing ||
-         (cause == Cause::kTransfer && cluster.server_bandwidth.value() < cluster.link.bandwidth);
+  return cause == Cause::kQueueing || (cause == Cause::kTransfer && !cluster.speeds &&
+                                       cluster.server_bandwidth.value() < cluster.link.bandwidth);
 }
 
 // Sums the delays by cause and by node or link, and remembers the hop that contributes most.

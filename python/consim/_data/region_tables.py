@@ -1,4 +1,4 @@
-"""Converts arrays and DataFrames of latencies or bandwidths between regions to scenario values."""
+"""Converts arrays and DataFrames of latencies or bandwidths, of regions or of clients, to scenario values."""
 
 from __future__ import annotations
 
@@ -14,7 +14,13 @@ _MAX_INLINE_BYTES = 2**20
 
 
 def described(key: str, value: Any) -> Any:
-    """Returns the value of a scenario key, with each table of regions in it as a list of rows or as a path."""
+    """Returns the value of a scenario key, with each table in it as a list of rows or as a path."""
+    if key.endswith("client_speeds") and hasattr(value, "columns"):
+        value = {"table": value}
+    if key.endswith("client_speeds.table") and (isinstance(value, dict) or hasattr(value, "shape")):
+        return _stored_clients(key, value)
+    if key.rpartition(".")[0].endswith("client_speeds") and not isinstance(value, dict):
+        return _as_list(value)
     if isinstance(value, dict):
         return {name: described(f"{key}.{name}", one) for name, one in value.items()}
     if not key.endswith(("fabric.latency", "fabric.bandwidth")):
@@ -36,6 +42,19 @@ def described(key: str, value: Any) -> Any:
     is_plain = len(rows) == len(rows[0]) and not any(isinstance(one, str) and one for one in rows[0])
     header = [",".join(map(str, range(len(rows))))] if is_plain else []
     return topologies.stored([*header, text.getvalue()], ".csv", key)
+
+
+def _stored_clients(key: str, columns: Any) -> str:
+    """Writes a DataFrame, a dict of columns or a structured array to a CSV file, and returns its path."""
+    import pandas
+
+    try:
+        frame = pandas.DataFrame(columns)
+    except ValueError as error:
+        raise _engine.InputError(f"{key}: {error}; expected columns with one value for each client") from None
+    # The labels of rows that were filtered or sorted may or may not be clients, so only a named index counts.
+    text = frame.to_csv(index=frame.index.name is not None, lineterminator="\n", float_format="%.16e")
+    return topologies.stored([text], ".csv", key)
 
 
 def _as_list(value: Any) -> Any:

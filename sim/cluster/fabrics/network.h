@@ -1,7 +1,8 @@
 // The link model, which determines when a message arrives.
 //
-// It is an α-β model, for m bytes, latency α and bandwidth B. The sender's overhead comes first,
-// and is the same for every kind of sharing (sim/kernel/dispatch.h).
+// It is an α-β model, for m bytes, latency α and bandwidth B. The engine charges the sender's
+// overhead o beforehand (sim/kernel/dispatch.h), and passes LinkModel::wire. With another link,
+// deliver_directly and depart add o.
 //
 //   Sharing::kNone   delivered at now + α + m/B; there is no contention between messages.
 //   Sharing::kNic    each node has one full-duplex port, which a message occupies for m/B in each
@@ -51,6 +52,8 @@ struct LinkModel {
   /// Rate at which a sender serializes and copies its messages, one at a time, before they leave.
   std::optional<base::Bandwidth> host_bandwidth = {};
 
+  /// Returns the link without the sender's work.
+  LinkModel wire() const { return {latency, bandwidth, {}, sharing}; }
   base::Duration host_time(base::Bytes size) const {
     return host_bandwidth ? base::transfer_time(size, *host_bandwidth) : base::Duration{};
   }
@@ -71,25 +74,33 @@ class Network {
   /// For kNone: returns the arrival time of a message sent now. Requires copies >= 1, as does
   /// depart.
   base::Time deliver_directly(base::Time now, base::Bytes size, std::int64_t copies = 1) {
-    return now + times(copies, link_.latency) + times(copies, transmission(size));
+    return now + link_.overhead + times(copies, link_.latency) + times(copies, transmission(size));
   }
   /// For kNic: occupies both ports, and returns the arrival time of the last byte. Calls must be in
   /// the order of `now`.
   base::Time carry(std::pair<base::NodeId, base::NodeId> nodes, base::Time now, base::Bytes size,
                    std::int64_t copies = 1) {
     const base::Duration busy = times(copies, transmission(size));
+    return carry(nodes, now, {link_.latency, busy, busy});
+  }
+  /// The latency of a message, and the times for which it occupies its two ports.
+  struct Passage {
+    base::Duration latency, sending, receiving;
+  };
+  base::Time carry(std::pair<base::NodeId, base::NodeId> nodes, base::Time now,
+                   const Passage& way) {
     base::Time& out = ports_[static_cast<std::size_t>(nodes.first)].egress_free;
     base::Time& in = ports_[static_cast<std::size_t>(nodes.second)].ingress_free;
-    out = std::max(now, out) + busy;
-    in = std::max(now + link_.latency, in) + busy;
-    return std::max(out + link_.latency, in);
+    out = std::max(now, out) + way.sending;
+    in = std::max(now + way.latency, in) + way.receiving;
+    return std::max(out + way.latency, in);
   }
   /// For kNic: occupies the sender's port, and returns when the last copy's head reaches the
   /// receiver.
   base::Time depart(base::NodeId sender, base::Time now, base::Bytes size,
                     std::int64_t copies = 1) {
     base::Time& free = ports_[static_cast<std::size_t>(sender)].egress_free;
-    free = std::max(now, free) + times(copies, transmission(size));
+    free = std::max(now, free) + link_.overhead + times(copies, transmission(size));
     return free - transmission(size) + times(copies, link_.latency);
   }
   /// For kNic: occupies the receiver's port with a message whose head has just arrived, and returns
