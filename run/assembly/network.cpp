@@ -49,7 +49,7 @@ sim::NcclNetwork network_for(bool is_nccl, const NetworkConfig& network, int nod
     const sim::LinkProfile inner = as_used(sim::load_link(network.servers->link));
     add_gpus(made.fabric, network.servers->gpus, inner.latency, inner.bandwidth);
   }
-  change_links(made.fabric, network.links);
+  change_links(made.fabric, network.links, network.hosts);
   return made;
 }
 
@@ -82,6 +82,8 @@ void connect(sim::Cluster& cluster, const NetworkConfig& network) {
   cluster.loss = network.loss;
   cluster.all_reduce = network.collective;
   cluster.server_bandwidth = network.server_bandwidth;
+  if (cluster.server_bandwidth && network.sharing != sim::Sharing::kFlows)
+    cluster.server_bandwidth = sim::changed_server_link(*cluster.server_bandwidth, network.links);
   cluster.bucket = network.bucket;
   if (network.sharing != sim::Sharing::kFlows) return;
   cluster.hosts = network.hosts;

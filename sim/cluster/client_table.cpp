@@ -28,8 +28,9 @@ class ClientTable {
 
   void read() {
     if (table_.next()) header_.assign(table_.row().begin(), table_.row().end());
-    is_read_.resize(header_.size());
     read_rows();
+    is_read_.resize(header_.size());
+    sort_rows();
     ClientProperties& columns = config_.columns;
     const ClientProperties& keys = config_.keys;
     columns.step_time.values = times("step_time", keys.step_time.any());
@@ -98,14 +99,26 @@ class ClientTable {
     return found;
   }
 
-  // Sorts the rows by the column "client", if there is one.
+  // The spaces in a single column, as in "5 ms" or "step time", look like separators.
   void read_rows() {
-    while (table_.next()) {
-      const Row& row = rows_.emplace_back(table_.row().begin(), table_.row().end());
-      if (row.size() != header_.size())
+    while (table_.next()) rows_.emplace_back(table_.row().begin(), table_.row().end());
+    const bool is_one_column = table_.separator() == ' ' && !rows_.empty() &&
+                               std::min(header_.size(), rows_.front().size()) == 1;
+    const auto join = [&](Row& row) {
+      if (!is_one_column || row.size() == 1) return;
+      const std::size_t begin = row.front().offset,
+                        end = row.back().offset + row.back().text.size();
+      row = {{std::string_view(text_).substr(begin, end - begin), begin}};
+    };
+    join(header_);
+    for (Row& row : rows_)
+      if (join(row); row.size() != header_.size())
         reject(row.front().offset, fmt::format("found {} fields", row.size()),
                fmt::format("expected {}, as in the header", header_.size()));
-    }
+  }
+
+  // Sorts the rows by the column "client", if there is one.
+  void sort_rows() {
     const std::optional<std::size_t> column = find("client", kLatencyColumn);
     if (!column) return;
     std::vector<Row> sorted(rows_.size());

@@ -13,7 +13,7 @@
 // If clients have their own speeds, an average through a server instead starts and ends when their
 // uploads have arrived (sim/cluster/server_transfers.h).
 //
-//   auto [started, grace_end] = collectives.join({node, version, group}, intent, now, outages);
+//   auto started = collectives.join({node, version, group}, intent, now, outages).started;
 //   if (started) schedule_done(started->nodes, started->end);
 //
 // A new kind of collective needs an Operand, a case in cost_of, and its result in Engine::begin.
@@ -79,7 +79,9 @@ class Collectives {
   template <class Archive>
   void persist(Archive& archive) {
     archive(open_);
-    if (server_) archive(*server_, next_check_);
+    if (!server_) return;
+    archive(*server_, next_check_);
+    for (Open& one : open_) archive(one.what.grace);
   }
   /// Formats 8 and 9 have one end time for all nodes, which they store apart from the rest.
   template <class Archive>
