@@ -96,22 +96,25 @@ void bind_calls(nb::class_<ScriptRun>& type) {
           "rank"_a, "seconds"_a)
       .def(
           "send",
-          [](ScriptRun& run, int rank, Request request, int to, int channel, std::int64_t size) {
-            submit<Replay::PostSend>(run, rank, request, to, channel, base::Bytes{size});
+          [](ScriptRun& run, int rank, Request request, int to, int channel,
+             const nb::tuple& sent) {
+            const auto [size, nccl_ranks] = nb::cast<std::tuple<std::int64_t, int>>(sent);
+            submit<Replay::PostSend>(run, rank, request, to, channel, base::Bytes{size},
+                                     nccl_ranks);
           },
-          "rank"_a, "request"_a, "to"_a, "channel"_a, "size"_a)
+          "rank"_a, "request"_a, "to"_a, "channel"_a, "sent"_a)
       .def("receive", &submit<Replay::PostReceive, Request, int, int>, "rank"_a, "request"_a,
            "source"_a, "channel"_a)
       .def(
           "collective",
           [](ScriptRun& run, int rank, Request request, int group, const nb::tuple& call) {
             using Bytes = std::vector<std::int64_t>;
-            const auto [name, root, bytes, is_nccl, lead, after] =
-                nb::cast<std::tuple<std::string, int, Bytes, bool, double, std::vector<Request>>>(
-                    call);
-            submit<Replay::PostCollective>(run, rank, request, group,
-                                           named<sim::GroupOperation>(kOperations, name), root,
-                                           bytes, is_nccl, base::round_seconds(lead), after);
+            const auto [name, root, bytes, is_nccl, lead, after, is_gloo] = nb::cast<
+                std::tuple<std::string, int, Bytes, bool, double, std::vector<Request>, bool>>(
+                call);
+            submit<Replay::PostCollective>(
+                run, rank, request, group, named<sim::GroupOperation>(kOperations, name), root,
+                bytes, is_nccl, base::round_seconds(lead), after, is_gloo);
           },
           "rank"_a, "request"_a, "group"_a, "call"_a)
       .def("wait", &submit<Replay::Wait, Request>, "rank"_a, "request"_a)

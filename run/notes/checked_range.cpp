@@ -21,7 +21,7 @@ std::vector<std::string> beyond_nccl(const sim::Cluster& cluster) {
   if (latency > kLatency)
     return {
         fmt::format("NCCL's times were checked up to 5 ms, not at a latency of {}; "
-                    "at 5 ms, the error was 22 %",
+                    "at 5 ms, the error was 20 %",
                     base::to_string(latency))};
   if (servers <= kServers) return {};
   return {
@@ -34,8 +34,8 @@ std::vector<std::string> beyond_hivemind(const sim::Cluster& cluster) {
   constexpr int kPeers = 8;
   if (cluster.link.overhead.count() == 0 && !cluster.link.host_bandwidth)
     return {
-        "the butterfly all-reduce was checked with cluster.network.overhead and host_bandwidth; "
-        "without them, as here, it was up to 19 times faster than hivemind"};
+        "the butterfly all-reduce was checked with cluster.network.host_bandwidth and 1.6 s of "
+        "added latency; without them, it was up to 19 times faster than hivemind"};
   if (cluster.nodes <= kPeers) return {};
   return {
       fmt::format("the butterfly all-reduce was checked on up to {0} peers, not on {1}; on {0}, "
@@ -45,6 +45,16 @@ std::vector<std::string> beyond_hivemind(const sim::Cluster& cluster) {
 
 std::vector<std::string> beyond_algorithm(const sim::Cluster& cluster, sim::AllReduce kind,
                                           base::Bytes size) {
+  // Earlier manuals described hivemind's delay per phase as an overhead of 1.6 s.
+  constexpr base::Duration kLongOverhead{100'000'000};
+  if (kind == sim::AllReduce::kButterfly && cluster.nodes > 2 &&
+      cluster.link.overhead >= kLongOverhead)
+    return {fmt::format(
+        "cluster.network.overhead is paid for each message, so {0} times in a butterfly "
+        "all-reduce. For a delay in each of its two phases, as in hivemind, remove that key and "
+        "add its {1} to cluster.network.latency, or to each one-way latency between and within "
+        "regions",
+        2 * (cluster.nodes - 1), base::to_string(cluster.link.overhead))};
   if (kind == sim::AllReduce::kFastest && cluster.link.sharing == sim::Sharing::kFlows &&
       cluster.nodes > sim::kMaxButterflyNodes)
     return {

@@ -155,7 +155,8 @@ class UnusedKeys {
          {"optimizer.learning_rate",
           is_set(optimizer, &OptimizerConfig::learning_rate) && !decay_ends_phase()},
          {"optimizer.dampening", sgd != nullptr && sgd->dampening > 0},
-         {"optimizer.clip_norm", optimizer.clip_norm > 0 && scenario_.cluster.network.bucket.count == 0},
+         {"optimizer.clip_norm",
+          optimizer.clip_norm > 0 && scenario_.cluster.network.bucket.count == 0},
          {"optimizer.decay_norms_and_biases", !optimizer.decay_norms_and_biases},
          {"cluster.attackers", is_set(scenario_.cluster, &ClusterConfig::attackers)}});
     if (const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload))
@@ -304,16 +305,25 @@ class UnusedKeys {
     };
     if (!network.transport || (!network.link && std::ranges::any_of(sim::link_names(), has_it)))
       return;
-    if (!is_nccl) return add("cluster.network.", {{"transport", true}}, "no all-reduce uses NCCL");
+    const bool sends = network.collective == kNccl && !parts_.machine.cluster.fabric.is_store &&
+                       std::ranges::any_of(parts_.phases, [](const PhaseParts& phase) {
+                         return gossips(phase) || !may_all_reduce(phase);
+                       });
+    if (!is_nccl && !sends)
+      return add("cluster.network.", {{"transport", true}}, "nothing is sent with NCCL");
     const sim::NcclTransport& transport = *network.transport;
     const std::string table = "cluster.network.transport.";
     add(table, {{"all_to_all_efficiency", transport.all_to_all_efficiency < 1}},
         "only scripts call NCCL's all-to-all");
+    const bool has_channels = transport.channels_per_peer.has_value();
     if (sim::Nccl(parts_.machine.cluster).servers() == 1)
-      add(table,
-          {{"overhead", is_set(transport, &sim::NcclTransport::overhead)},
-           {"ll128", !transport.ll128}},
-          "all nodes are in one server");
+      return add(table,
+                 {{"overhead", is_set(transport, &sim::NcclTransport::overhead)},
+                  {"ll128", !transport.ll128},
+                  {"channels_per_peer", has_channels}},
+                 "all nodes are in one server");
+    add(table, {{"ll128", !is_nccl && !transport.ll128}}, "no all-reduce uses NCCL");
+    add(table, {{"channels_per_peer", !sends && has_channels}}, "no node gossips with NCCL");
   }
 
   void check_network() {

@@ -360,13 +360,15 @@ Format<NetworkConfig> network() {
                                    {"pipelined_ring", sim::AllReduce::kPipelinedRing},
                                    {"nccl", sim::AllReduce::kNccl},
                                    {"butterfly", sim::AllReduce::kButterfly},
-                                   {"backend", sim::AllReduce::kBackend}}),
+                                   {"backend", sim::AllReduce::kBackend},
+                                   {"gloo", sim::AllReduce::kGloo}}),
            {.name = "collective",
             .doc =
-                "all-reduce algorithm; `nccl`: NCCL's rings and trees; `butterfly`: all-to-all, as "
+                "all-reduce algorithm; `nccl`: NCCL's rings and trees, and its costs for all other "
+                "messages too; `gloo`: gloo's ring; `butterfly`: all-to-all, as "
                 "in hivemind; `hierarchical`: rings in, then between servers, or else regions; "
-                "`fastest`: the fastest of all; `backend`, the default of scripts: `nccl` for "
-                "that backend, and otherwise `ring`",
+                "`fastest`: the fastest of all but `gloo`; `backend`, the default of scripts: "
+                "`nccl` or `gloo` for these backends, and otherwise `ring`",
             .former = {{"algorithm.collective"}, {"phase.*.algorithm.collective"}}})
       .add(&NetworkConfig::bucket, bytes(),
            {.name = "bucket",

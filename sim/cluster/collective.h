@@ -9,6 +9,7 @@
 //   NCCL                its rings and trees, with their protocols (nccl.h)
 //   butterfly           2·(α + (n−1)·c/B) + (n−1)·c·γ              (direct_exchange.h)
 //   fastest             whichever of the above finishes first
+//   gloo                a ring with two segments in flight, which wait for their receivers (gloo.h)
 //
 // If n is not a power of two, the two doubling algorithms use k = ⌊log₂ n⌋ and take an extra 2(α +
 // m/B) + mγ. Among the first 2(n − 2^k) nodes, each even node sends its data to the next odd node,
@@ -49,13 +50,14 @@ enum class AllReduce : std::uint8_t {
   kPipelinedRing,
   kNccl,
   kButterfly,
-  kBackend  ///< for scripts: kNccl for NCCL's calls, and otherwise kRing (group_cost.h)
+  kBackend,  ///< for scripts: kNccl or kGloo for their calls, and otherwise kRing (group_cost.h)
+  kGloo
 };
 
 /// The values of `cluster.network.collective`, in the order of AllReduce.
 inline constexpr auto kAllReduceNames = std::to_array<std::string_view>(
     {"ring", "hierarchical", "halving_doubling", "recursive_doubling", "fastest", "pipelined_ring",
-     "nccl", "butterfly", "backend"});
+     "nccl", "butterfly", "backend", "gloo"});
 inline std::string_view name_of(AllReduce kind) {
   return kAllReduceNames[static_cast<std::size_t>(kind)];
 }
@@ -122,7 +124,8 @@ using ExchangeTime = std::function<base::Duration(const CollectiveExchange&)>;
 
 /// Returns the cost of an all-reduce. `reduction` is the rate at which received bytes are summed
 /// (1/γ); infinity makes it free. Requires nodes >= 1. A pipelined ring takes the time of an empty
-/// exchange as the latency of every hop. NCCL and the butterfly need a LinkModel or a Cluster.
+/// exchange as the latency of every hop. NCCL, gloo and the butterfly need a LinkModel or a
+/// Cluster.
 CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const ExchangeTime& time,
                                base::Bandwidth reduction);
 /// Overload for a network without a fabric.

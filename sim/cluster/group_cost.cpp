@@ -4,6 +4,7 @@
 #include <bit>
 #include <utility>
 
+#include "sim/cluster/gloo.h"
 #include "sim/cluster/idle_network.h"
 #include "sim/cluster/nccl.h"
 #include "sim/cluster/network_cost.h"
@@ -20,13 +21,16 @@ class Rounds {
   void ring(int lag) {
     const base::Bytes largest{std::ranges::max(call_.bytes).at(0)};
     const bool are_equal = std::ranges::min(call_.bytes).at(0) == largest.count;
+    const bool is_plain = !call_.is_nccl && !call_.is_gloo;
     for (int k = 0; k < n_ - 1; ++k) {
       round_.clear();
       for (int i = 0; i < n_; ++i) send(i, i + 1, block(i + n_ - lag - k));
-      if (!call_.is_nccl && !are_equal) end_round();
+      if (is_plain && !are_equal) end_round();
     }
-    if (!call_.is_nccl) return are_equal ? end_round(n_ - 1) : void();
-    if (Nccl nccl(group_); nccl.servers() > 1) {
+    if (is_plain) return are_equal ? end_round(n_ - 1) : void();
+    if (call_.is_gloo) {
+      cost_ = gloo_ring(group_, {2 * (n_ - 1), {base::divide_up(largest.count, 2)}, 1});
+    } else if (Nccl nccl(group_); nccl.servers() > 1) {
       cost_ = nccl.ring(n_ - 1, largest);
     } else {
       const std::vector<RingHop> hops = ring_hops(group_, largest);
@@ -58,28 +62,43 @@ class Rounds {
         if (std::popcount(i) == depth)
           send(call_.root + static_cast<int>(i - std::bit_floor(i)),
                call_.root + static_cast<int>(i), block(0));
+      if (depth == 1) await_receivers();  // the others have had time to say so
       network_.stream(std::exchange(round_, {}), cost_);
     }
   }
   void star(bool to_root) {
     for (int i = 0; i < n_; ++i)
       if (i != call_.root) send(call_.root, i, block(i), to_root);
+    await_receivers();
     end_round();
   }
   void reduce_on_ring() {
+    GlooPass pass = gloo_pass(n_, block(0));
     for (std::vector<std::int64_t>& bytes : call_.bytes)
       bytes.at(0) = base::divide_up(bytes.at(0), n_);
-    ring(1);
+    if (call_.is_gloo) {
+      pass.segments += pass.segments / (n_ - 1) - 2;  // its loop also passes on the last chunk
+      cost_ = gloo_ring(group_, pass);
+      for (int i = 0; i < n_; ++i) send(i, i + n_ - 1, {pass.segments * pass.segment.count});
+      if (group_.link.sharing == Sharing::kFlows) cost_.breakdown.traffic = round_;
+      round_.clear();
+    } else {
+      ring(1);
+    }
     star(true);
   }
   void all_to_all() {
     for (int k = 1; k < n_; ++k, end_round())
       for (int i = 0; i < n_; ++i) send(i, i + k, block(i, i + k));
   }
+  void gloo_all_to_all() {
+    send_to_all();
+    await_receivers();
+    network_.stream(round_, cost_);
+  }
   void nccl_all_to_all() {
     if (Nccl nccl(group_); nccl.servers() > 1) {
-      for (int i = 0; i < n_; ++i)
-        for (int k = 1; k < n_; ++k) send(i, i + k, block(i, i + k));
+      send_to_all();
       cost_ = nccl.all_to_all(round_);
       return;
     }
@@ -92,8 +111,11 @@ class Rounds {
         {Cause::kLatency, 0, 0, faster_protocol(latency, plain, 2 * plain - latency) - plain});
   }
   void barrier() {
-    for (int span = 1; span < n_; span *= 2, end_round())
+    for (int span = 1; span < n_; span *= 2) {
       for (int i = 0; i < n_; ++i) send(i, i + span, {});
+      await_receivers();
+      end_round();
+    }
   }
 
   GroupCost total() && {
@@ -120,6 +142,21 @@ class Rounds {
     sent_[index(from)].count += size.count;
     received_[index(to)].count += size.count;
     round_.push_back({from % n_, to % n_, size});
+  }
+  void send_to_all() {
+    for (int i = 0; i < n_; ++i)
+      for (int k = 1; k < n_; ++k) send(i, i + k, block(i, i + k));
+  }
+  // With gloo, the receivers of a round first tell the senders that they are ready.
+  void await_receivers() {
+    if (!call_.is_gloo) return;
+    Delay longest{Cause::kLatency};
+    for (const Transfer& one : round_)
+      if (const Route* back = network_.route({one.to, one.from}); !back)
+        longest.duration = group_.link.latency;
+      else if (back->latency > longest.duration)
+        longest = {Cause::kLatency, one.to, one.from, back->latency};
+    cost_.add(longest);
   }
   void end_round(int count = 1) {
     lasting(cost_.duration + network_.run(round_, count, cost_.breakdown));
@@ -149,6 +186,7 @@ void add_rounds(Rounds& rounds, const GroupCall& call) {
     case kGather:
       return rounds.star(call.operation == kGather);
     case kAllToAll:
+      if (call.is_gloo) return rounds.gloo_all_to_all();
       return call.is_nccl ? rounds.nccl_all_to_all() : rounds.all_to_all();
     default:
       return rounds.barrier();
@@ -162,23 +200,34 @@ GroupCost cost_in_rounds(const Cluster& cluster, const GroupCall& call) {
   return std::move(rounds).total();
 }
 
-GroupCost cost_of_all_reduce(const Cluster& group, const GroupCall& call) {
-  const bool is_gloo = group.all_reduce == AllReduce::kBackend && !call.is_nccl;
-  const CollectiveCost cost = all_reduce_cost(group, is_gloo ? AllReduce::kRing : group.all_reduce,
-                                              {call.bytes.at(0).at(0)});
+GroupCost cost_of_all_reduce(const Cluster& group, AllReduce kind, base::Bytes size) {
+  const CollectiveCost cost = all_reduce_cost(group, kind, size);
   GroupCost all{.duration = cost.duration, .breakdown = cost.breakdown, .kind = cost.kind};
   for (base::NodeId i = 0; i < group.nodes; ++i)
     all.sent.push_back(cost.with_copies(all.received.emplace_back(cost.bytes_of(i))));
   return all;
 }
 
+GroupCost cost_of_call(const Cluster& cluster, const GroupCall& call) {
+  using enum AllReduce;
+  const AllReduce own = call.is_nccl ? kNccl : call.is_gloo ? kGloo : kRing;
+  if (call.operation == GroupOperation::kAllReduce)
+    return cost_of_all_reduce(cluster, cluster.all_reduce == kBackend ? own : cluster.all_reduce,
+                              {call.bytes.at(0).at(0)});
+  if (call.operation == GroupOperation::kReduceScatter && call.is_gloo) {
+    base::Bytes whole;
+    for (const std::vector<std::int64_t>& block : call.bytes) whole.count += block.at(0);
+    return cost_of_all_reduce(cluster, kGloo, whole);
+  }
+  GroupCost cost = cost_in_rounds(cluster, call);
+  cost.kind = own;
+  return cost;
+}
+
 }  // namespace
 
 GroupCost group_cost(const Cluster& cluster, const GroupCall& call) {
-  const bool is_all_reduce = call.operation == GroupOperation::kAllReduce;
-  GroupCost cost =
-      is_all_reduce ? cost_of_all_reduce(cluster, call) : cost_in_rounds(cluster, call);
-  if (call.is_nccl && !is_all_reduce) cost.kind = AllReduce::kNccl;
+  GroupCost cost = cost_of_call(cluster, call);
   cost.breakdown.compact();
   cost.breakdown.traffic.shrink_to_fit();
   return cost;

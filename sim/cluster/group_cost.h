@@ -19,10 +19,14 @@
 // from or to the root (pipelined_ring.h). The largest block sets their time. Between servers,
 // all-gather, reduce-scatter and all-to-all follow nccl.h.
 //
+// gloo sends only after the receiver has said that it is ready. That adds α to each round of a
+// barrier, and once to a broadcast, scatter, gather or all-to-all, which sends all its messages at
+// once. All-gather and reduce use the ring of gloo.h, and a reduce-scatter is a whole all-reduce.
+//
 //   group_cost(subcluster(cluster, {0, 2}), {GroupOperation::kBroadcast, 0, {{1024}, {1024}}});
 //
-// Complexity: O(n²) messages at most. Source: thakur2005optimization, and broadcast.cc and
-// reduce.cc of pytorch/gloo.
+// Complexity: O(n²) messages at most. Source: thakur2005optimization, pytorch/gloo, and
+// PyTorch's ProcessGroupGloo.cpp.
 #pragma once
 
 #include <cstdint>
@@ -49,7 +53,7 @@ struct GroupCall {
   int root = 0;
   /// For each node, the bytes of its block; in an all-to-all, of its block for each node.
   std::vector<std::vector<std::int64_t>> bytes = {};
-  bool is_nccl = false;
+  bool is_nccl = false, is_gloo = false;  ///< the backend; neither for MPI
   auto operator<=>(const GroupCall&) const = default;
 };
 
@@ -57,7 +61,7 @@ struct GroupCost {
   base::Duration duration{};                          ///< capped at base::kMaxModeledDuration
   std::vector<base::Bytes> sent = {}, received = {};  ///< by node
   Breakdown breakdown = {};
-  AllReduce kind = AllReduce::kRing;  ///< of an all-reduce; kNccl for NCCL's other collectives
+  AllReduce kind = AllReduce::kRing;  ///< of an all-reduce; otherwise that of the backend
 };
 
 /// Returns the cost of a collective among all nodes of the cluster.

@@ -13,9 +13,8 @@ namespace consim::sim {
 
 struct Nccl::Protocol {
   base::Duration start, latency, overhead;
-  double share = 1;         ///< of the bandwidth
-  std::int64_t buffer = 0;  ///< bytes of a tree's wave, per channel
-  bool is_tree = false;
+  double share = 1;          ///< of the bandwidth
+  std::int64_t buffer = 0;   ///< bytes of a tree's wave, per channel
   bool uses_switch = false;  ///< whether NVLink SHARP replaces the chains of a tree
 };
 
@@ -67,23 +66,39 @@ std::size_t server_at(int tree, int place, int places) {
   return static_cast<std::size_t>(place);
 }
 
-// Returns the cluster that the tuner assumes. Plugins may report a latency, within a data center.
-Cluster as_tuner_assumes(Cluster cluster) {
+// Returns the cluster that the tuner assumes, given the largest latency between its servers. NCCL
+// reads the speed of the network card, and takes 10 Gbit/s if it can't. Anything slower is a limit
+// of the path, which it doesn't see. Plugins may report a latency, within a data center.
+Cluster as_tuner_assumes(Cluster cluster, base::Duration farthest) {
   constexpr base::Duration kLatency = 50us;
+  constexpr base::Bandwidth kCard{1.15e9};  // as in the profile ethernet-10g
   cluster.loss = {};
   LinkModel& link = cluster.nccl ? cluster.nccl->link : cluster.link;
   Fabric& fabric = cluster.nccl ? cluster.nccl->fabric : cluster.fabric;
-  for (base::Duration* latency : {&link.latency, &fabric.latency})
-    *latency = std::min(*latency, kLatency);
+  link = {std::min(link.latency, kLatency), std::max(link.bandwidth, kCard), {}, link.sharing};
+  const int ports = cluster.nccl && fabric.gpus > 1 ? cluster.nccl->ports : 1;  // in one link
+  const base::Bandwidth cards{kCard.bytes_per_second * ports};
+  const bool is_far = farthest > kLatency;
+  if (is_far) fabric.latency = kLatency;
+  fabric.limit = std::max(fabric.limit, cards);
   fabric.window = {};
   for (int i = 0; i < std::ssize(fabric.cables); ++i) {
     Cable& cable = fabric.cables[static_cast<std::size_t>(i)];
-    cable.latency = std::min(cable.latency, kLatency);
     const bool joins_regions =
         i >= fabric.hosts && i < fabric.hosts + fabric.regions * fabric.regions;
-    if (joins_regions || is_between_switches(fabric, i)) cable.bandwidth = cable.back = {1e18};
+    const bool is_unseen = joins_regions || is_between_switches(fabric, i);
+    if (!is_unseen && !cable.port) continue;
+    cable.latency = is_far ? 0ns : std::min(cable.latency, kLatency);
+    cable.bandwidth = cable.back =
+        is_unseen ? base::Bandwidth{1e18} : std::max({cable.bandwidth, cable.back, cards});
   }
   return cluster;
+}
+
+CollectiveCost shortest(const auto& protocols, const auto& cost_with) {
+  std::vector<CollectiveCost> costs;
+  for (const auto& one : protocols) costs.push_back(cost_with(one));
+  return std::move(*std::ranges::min_element(costs, {}, &CollectiveCost::duration));
 }
 
 Delay scaled_delay(Delay delay, double factor) {
@@ -116,35 +131,35 @@ std::vector<Nccl::Protocol> Nccl::protocols(base::Bytes size) const {
   return all;
 }
 
-template <class Cost>
-CollectiveCost Nccl::tuned(const std::vector<Protocol>& candidates, const Cost& cost_on) {
-  const Cluster assumed = as_tuner_assumes(given_);
-  Nccl tuner(assumed);
-  tuner.leaders_ = leaders_;
-  std::vector<base::Duration> estimates;
-  for (const Protocol& one : candidates) estimates.push_back(cost_on(tuner, one).duration);
-  return cost_on(*this,
-                 candidates.begin()[std::ranges::min_element(estimates) - estimates.begin()]);
+CollectiveCost Nccl::trees(base::Bytes size) {
+  std::vector<Protocol> all = protocols(size);
+  if (nccl_.switch_reduction && cluster_.nodes > 2 * servers())
+    all.push_back({switch_all_reduce({}, *nccl_.switch_reduction), all[0].latency, all[0].overhead,
+                   1, 64 << 10, true});
+  return shortest(all, [&](const Protocol& one) { return tree(size, one); });
 }
 
 CollectiveCost Nccl::all_reduce(base::Bytes size) {
   const std::int64_t n = cluster_.nodes;
   const base::Bytes chunk = ring_chunk({cluster_.nodes, size});
-  std::vector<Protocol> all = protocols(size);
-  for (const Protocol& one : protocols(size)) all.emplace_back(one).is_tree = true;
-  if (nccl_.switch_reduction && cluster_.nodes > 2 * servers())
-    all.push_back({switch_all_reduce({}, *nccl_.switch_reduction), all[0].latency, all[0].overhead,
-                   1, 64 << 10, true, true});
-  CollectiveCost cost = tuned(all, [&](Nccl& nccl, const Protocol& one) {
-    return one.is_tree ? nccl.tree(size, one) : nccl.ring(2 * (n - 1), chunk, one);
-  });
+  base::Duration farthest = cluster_.link.latency;
+  if (cluster_.link.sharing == Sharing::kFlows) {
+    farthest = {};
+    for (const Transfer& edge : tree_edges({}))
+      farthest = std::max(farthest, network_.route(edge)->latency);
+  }
+  const Cluster assumed = as_tuner_assumes(given_, farthest);
+  Nccl tuner(assumed);
+  tuner.leaders_ = leaders_;
+  const bool takes_ring = tuner.ring(2 * (n - 1), chunk).duration <= tuner.trees(size).duration;
+  CollectiveCost cost = takes_ring ? ring(2 * (n - 1), chunk) : trees(size);
   cost.duration += times(n - 1, base::transfer_time(chunk, cluster_.reduction));
   return cost;
 }
 
 CollectiveCost Nccl::ring(std::int64_t steps, base::Bytes chunk) {
-  return tuned(protocols({chunk.count * cluster_.nodes}),
-               [&](Nccl& nccl, const Protocol& one) { return nccl.ring(steps, chunk, one); });
+  return shortest(protocols({chunk.count * cluster_.nodes}),
+                  [&](const Protocol& one) { return ring(steps, chunk, one); });
 }
 
 CollectiveCost Nccl::ring(std::int64_t steps, base::Bytes chunk, const Protocol& protocol) {
@@ -286,13 +301,11 @@ CollectiveCost Nccl::all_to_all(const std::vector<Transfer>& messages) {
   CollectiveCost cost{};
   network_.stream(messages, cost);
   const Protocol simple = protocols({}).front();
-  for (Delay part : std::vector(cost.breakdown.delays)) {
-    part.duration =
-        part.cause == Cause::kLatency
-            ? simple.start + simple.latency + times(cluster_.nodes - 1, nccl_.transport.overhead)
-            : scaled(part.duration, 1 / nccl_.transport.all_to_all_efficiency - 1);
-    if (part.cause != Cause::kLoss) cost.add(part);
-  }
+  for (const Delay& part : std::vector(cost.breakdown.delays))
+    if (part.cause == Cause::kTransfer || part.cause == Cause::kQueueing)
+      cost.add(scaled_delay(part, 1 / nccl_.transport.all_to_all_efficiency - 1));
+  cost.add({Cause::kLatency, 0, 0,
+            simple.start + simple.latency + times(cluster_.nodes - 1, nccl_.transport.overhead)});
   return cost;
 }
 

@@ -1,8 +1,11 @@
-// The cost of NCCL's collectives between servers. Within one server, see pipelined_ring.h.
+// The cost of NCCL's collectives between servers. Within one server, see pipelined_ring.h,
+// and for sends nccl_sends.h.
 //
-// Like NCCL's tuner, it estimates each algorithm with each protocol for the size at hand, and takes
-// the fastest. It knows the servers and their ports, but assumes a data center between them: it
-// doesn't see a high latency, slow links between switches or regions, TCP windows or loss.
+// Like NCCL's tuner, it estimates a ring and a tree for the size at hand, and takes the faster. It
+// knows the servers and their ports, but assumes a data center between them: it doesn't see a
+// latency above 50 µs, a bandwidth below 10 Gbit/s, slow links between switches or regions, the
+// senders' own costs, TCP windows or loss. The chosen algorithm then gets its fastest protocol on
+// the actual network, since the protocols' shares of the bandwidth are those of fast links.
 //
 //   protocol   start S   latency λ of a hop   overhead of a step   share e of the bandwidth
 //   LL         6.6 µs    5 µs                 h                    0.2
@@ -63,10 +66,9 @@ class Nccl {
  private:
   struct Protocol;
 
-  template <class Cost>
-  CollectiveCost tuned(const std::vector<Protocol>& candidates, const Cost& cost_on);
   std::vector<Protocol> protocols(base::Bytes size) const;
   CollectiveCost ring(std::int64_t steps, base::Bytes chunk, const Protocol& protocol);
+  CollectiveCost trees(base::Bytes size);  ///< with the fastest protocol
   CollectiveCost tree(base::Bytes size, const Protocol& protocol);
   std::vector<Transfer> tree_edges(base::Bytes size) const;
   std::vector<RingHop> tree_hops(const std::vector<Transfer>& edges, base::Bytes wave,

@@ -5,7 +5,6 @@
 #include <chrono>
 #include <cmath>
 #include <cstdint>
-#include <limits>
 
 #include "sim/cluster/cluster.h"
 
@@ -47,8 +46,7 @@ SendChannels channels_between_servers(const NcclNetwork& nccl, base::Bandwidth p
 SendCost nccl_send_cost(const Cluster& cluster, const Route* route, base::Bytes size, int ranks) {
   using namespace std::chrono_literals;
   static const NcclNetwork kOneGpuEach;
-  if (route && (route->channels.empty() || cluster.fabric.is_store))
-    return {{}, {std::numeric_limits<double>::infinity()}};
+  if (route && (route->channels.empty() || cluster.fabric.is_store)) return {};
   const NcclNetwork& nccl = cluster.nccl ? *cluster.nccl : kOneGpuEach;
   const bool is_local = nccl.transport.direct || (route && !route->crosses_port);
   const bool has_one_server = nccl.transport.direct || (is_local && ranks <= nccl.gpus);

@@ -24,6 +24,8 @@
 // the 20.5 GB/s are fitted, to H100 GPUs (docs/validation.md). Complexity: O(route length).
 #pragma once
 
+#include <limits>
+
 #include "base/quantity.h"
 #include "base/time.h"
 
@@ -33,11 +35,12 @@ struct Cluster;
 struct Route;
 
 struct SendCost {
-  base::Duration start;
-  base::Bandwidth rate;  ///< infinite within a host, and through a store
+  base::Duration start{};
+  base::Bandwidth rate{std::numeric_limits<double>::infinity()};
 };
 
 /// `route` is null without a fabric. The `ranks` of the communicator are taken to be consecutive.
+/// Sends within a host or through a store cost nothing.
 SendCost nccl_send_cost(const Cluster& cluster, const Route* route, base::Bytes size, int ranks);
 
 }  // namespace consim::sim

@@ -216,6 +216,7 @@ Replay::Starting Replay::take_next(Group& group) {
     call.operation = own.operation;
     call.root = own.root;
     call.is_nccl = own.is_nccl;
+    call.is_gloo = own.is_gloo;
     call.bytes.push_back(std::move(own.bytes));
     tags.push_back({step, own.request});
     start = std::max(start, ready);

@@ -72,6 +72,7 @@ class Replay final : private Algorithm, private Observer {
     bool is_nccl = false;
     base::Duration lead = {};
     std::vector<Request> after = {};  ///< the node's collectives in other groups that precede it
+    bool is_gloo = false;
   };
   struct Wait {
     Request request = 0;

@@ -76,6 +76,8 @@ class Timing(NamedTuple):
     is_nccl: bool = False
     lead: float = 0.0  # this and the following are as in sim/kernel/replay.h
     after: tuple[int, ...] = ()
+    is_gloo: bool = False
+    nccl_ranks: int = 0
 
     def bytes(self, spec: Spec) -> int:
         return round(spec.bytes * self.factor)

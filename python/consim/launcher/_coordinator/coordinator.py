@@ -318,7 +318,8 @@ class Coordinator:
         rank.posted[caller.request] = _Posted(f"send with tag {channel[1]} ({caller.place})", [to])
         self._outcome.send(rank.number, [to], [block])
         self._exchange.send(caller, to, self._channels[channel], block)
-        self._run.send(rank.number, caller.request, to, self._channels[channel], timing.bytes(block.spec))
+        timed = timing.bytes(block.spec), timing.nccl_ranks
+        self._run.send(rank.number, caller.request, to, self._channels[channel], timed)
 
     def on_receive(self, rank: _Rank, caller: Caller, source: int, channel: tuple[Group, int], spec: Spec) -> None:
         peers = [] if source == ANY_SOURCE else [source]
@@ -331,7 +332,7 @@ class Coordinator:
         number = self._exchange.join(caller, group, call)
         rank.posted[caller.request] = _Posted(f"{call.operation} ({caller.place})", group.ranks, (group, number))
         own = call.outputs if "scatter" in call.operation or not call.inputs else [one.spec for one in call.inputs]
-        timed = call.operation, call.root, list(map(call.timing.bytes, own)), *call.timing[1:]
+        timed = call.operation, call.root, list(map(call.timing.bytes, own)), *call.timing[1:-1]
         self._run.collective(rank.number, caller.request, self._group_id(group), timed)
         return lambda progress: self._reached.update({(group, rank.number): number})
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import inspect
+import traceback
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any, NoReturn
@@ -59,6 +60,7 @@ class ProcessGroup(dist.ProcessGroup):
     """A group without a C++ backend, which would otherwise hold these properties."""
 
     _device_types = [torch.device("cpu")]
+    is_eager = False  # whether it has a `device_id`, with which NCCL's communicator is created at once
 
     def __init_subclass__(cls) -> None:
         for former, name in _FORMER_METHODS.items():
@@ -73,6 +75,14 @@ class ProcessGroup(dist.ProcessGroup):
         """Must see every request of the group."""
         if self._batch is not None:
             self._batch.append(work)
+
+    def ranks_of_send(self) -> int:
+        """Returns the size of NCCL's communicator for a send that starts now.
+
+        Outside a batch, ProcessGroupNCCL creates one for the two peers, unless the group's own is eager.
+        """
+        callers = (frame.f_code.co_name for frame, _ in traceback.walk_stack(None))
+        return self.size() if self.is_eager or self._batch is not None or "batch_isend_irecv" in callers else 2
 
     def getBackendName(self) -> str:
         return _BACKEND
@@ -131,8 +141,9 @@ def reject_real_backends() -> None:
             one.__init__ = reject  # type: ignore[misc]
 
 
-def name_backend(group: Any, backend: str) -> None:
-    """Sets what `get_backend` and `get_backend_config` return."""
+def name_backend(group: Any, backend: str, device_id: Any) -> None:
+    """Sets what `get_backend` and `get_backend_config` return. Groups inherit the default group's `device_id`."""
+    group.is_eager = device_id is not None or getattr(dist.group.WORLD, "is_eager", False)
     world = dist.distributed_c10d._world  # type: ignore[attr-defined]
     world.pg_map[group] = dist.Backend(backend), world.pg_map[group][1]
     world.pg_backend_config[group] = str(dist.BackendConfig(dist.Backend(backend)))  # type: ignore[attr-defined]
@@ -157,7 +168,7 @@ def register_backends(make: Callable[[str, tuple[int, ...], Any], ProcessGroup])
             check_backend(str(given["backend"]))
         group, store = original(**{**given, "backend": _BACKEND, "device_id": None})
         if isinstance(group, ProcessGroup):
-            name_backend(group, given["backend"])
+            name_backend(group, given["backend"], given.get("device_id"))
         return group, store
 
     dist.Backend.register_backend(_BACKEND, create, extended_api=True, devices=["cpu", "cuda"])  # type: ignore[call-arg]

@@ -39,8 +39,12 @@ class SimulatedGroup(c10d.ProcessGroup):
         self._member, self._own, self._group, self._on_send = member, member.rank, group, member.on_send
 
     @functools.cached_property
+    def _backend(self) -> str:
+        return c10d.backend_of(self)
+
+    @property
     def _is_nccl(self) -> bool:
-        return "nccl" in c10d.backend_of(self)
+        return "nccl" in self._backend
 
     def _group_of_thread(self) -> Group:
         """`async_save` uses the CPU's backend, whose collectives have an order of their own, beside the GPU's."""
@@ -57,7 +61,9 @@ class SimulatedGroup(c10d.ProcessGroup):
             elif work.group != self._group:
                 after.append(work.caller.request)
         factor = self._member.proxy.factor(tensors, self._own.note)
-        return Timing(factor, self._is_nccl, streams.lead() if self._is_nccl else 0.0, tuple(after))
+        if not self._is_nccl:
+            return Timing(factor, is_gloo="gloo" in self._backend)
+        return Timing(factor, True, streams.lead(), tuple(after), nccl_ranks=0 if is_collective else self.ranks_of_send())
 
     def _post(self, operation: str, inputs: Tensors, outputs: Tensors, opts: Any, value: Tensors = ()) -> Work:
         root = getattr(opts, "rootRank", 0)
@@ -168,7 +174,7 @@ class SimulatedGroup(c10d.ProcessGroup):
             return None
         group = Group(group_name, tuple(map(self._peer, new_ranks)))
         made = SimulatedGroup(self._member, group, dist.PrefixStore(f"{group_name}/", self._store))
-        made._is_nccl = self._is_nccl
+        made._backend, made.is_eager = self._backend, self.is_eager
         made.setGroupDesc(group_desc or f"{self.getGroupDesc()}:split")
         return made
 

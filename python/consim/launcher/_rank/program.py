@@ -210,7 +210,7 @@ class Program:
         if self._rank is None:
             self._join(number)
         original("gloo", store=dist.FileStore(os.path.join(self._folder, "store"), -1), rank=number, world_size=size)
-        c10d.name_backend(dist.group.WORLD, backend)
+        c10d.name_backend(dist.group.WORLD, backend, given.get("device_id"))
 
     def _join(self, number: int) -> None:
         settings, machine, time_of = self._settings, self._machine, functools.partial(self._time_of, number)
