@@ -38,8 +38,8 @@ std::map<std::string, Point> positions(const std::vector<NamedLink>& links, doub
 }
 
 void draw_end(Svg& svg, const std::string& name, Point at) {
-  const bool is_hub =
-      name.starts_with("region") || name.starts_with("switch") || name.starts_with("spine") || name.starts_with("store");
+  const bool is_hub = name.starts_with("region") || name.starts_with("switch") ||
+                      name.starts_with("spine") || name.starts_with("store");
   svg.marker(at, is_hub ? 6 : 4, {is_hub ? Shape::kSquare : Shape::kCircle},
              is_hub ? kInk : kColours[0]);
   svg.text({at.x, at.y - 10}, base::printable(name),

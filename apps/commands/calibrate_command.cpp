@@ -78,7 +78,8 @@ int calibrate(const CalibrateOptions& options) {
     return all;
   };
   const auto load = [&](const std::vector<std::string>& more) {
-    return scenarios::parse_scenario(source.text, {options.scenario, source.file.parent_path()}, with(more));
+    return scenarios::parse_scenario(source.text, {options.scenario, source.file.parent_path()},
+                                     with(more));
   };
   const std::vector<std::string> needed =
       run::needed_overrides(load, [&] { return run::read_measured_steps(options.measured); });
@@ -93,7 +94,8 @@ int calibrate(const CalibrateOptions& options) {
       run::read_measured_steps(options.measured, nodes(scenario.topology));
   if (!measured.note.empty()) print_note(measured.note);
   const run::Calibration found = run::calibrate(
-      scenario, measured, {.keys = options.keys, .keys_name = "--fit", .file = options.scenario, .load = load});
+      scenario, measured,
+      {.keys = options.keys, .keys_name = "--fit", .file = options.scenario, .load = load});
   if (!options.output.empty()) write_file(options.output, found.scenario, options.overwrite);
   if (options.json)
     print_json(calibration_json(found));

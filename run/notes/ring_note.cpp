@@ -12,6 +12,7 @@
 
 #include "run/notes/checked_range.h"
 #include "sim/algorithms/list.h"
+#include "sim/cluster/client_speeds.h"
 #include "sim/cluster/network_cost.h"
 #include "sim/kernel/replay.h"
 
@@ -58,8 +59,8 @@ double waiting_seconds(const sim::Cluster& cluster, const AverageCounts& counts,
   for (const auto& [one, count] : counts) {
     const sim::CollectiveCost cost = one.is_early ? gradient_cost(cluster, kind, one.size)
                                                   : all_reduce_cost(cluster, kind, one.size);
-    seconds += static_cast<double>(count) *
-               std::max(0.0, base::seconds(cost.duration) - one.delay * step);
+    seconds +=
+        static_cast<double>(count) * std::max(0.0, base::seconds(cost.duration) - one.delay * step);
   }
   return seconds;
 }
@@ -101,10 +102,13 @@ std::string faster_than_ring(const sim::Cluster& cluster, double ring, double to
 }  // namespace
 
 std::string ring_note(const Assembly& parts) {
-  const sim::Cluster& cluster = parts.machine.cluster;
-  if (!uses_ring(cluster)) return "";
+  const sim::Cluster& whole = parts.machine.cluster;
+  if (!uses_ring(whole) || (has_client_links(whole) && whole.nodes > scenarios::kMaxFlowNodes))
+    return "";
   AverageCounts counts;
   for (std::size_t i = 0; i < parts.phases.size(); ++i) count_averages(parts, i, counts);
+  if (counts.empty()) return "";
+  const sim::Cluster cluster = in_step(whole, 0);  // the first round's clients stand for all
   const auto seconds = [&](sim::AllReduce kind) { return waiting_seconds(cluster, counts, kind); };
   const double ring = seconds(sim::AllReduce::kRing);
   const double step = base::seconds(std::ranges::max(cluster.step_time));

@@ -19,6 +19,7 @@
 #include "run/timing/retiming.h"
 #include "run/timing/suggested_keys.h"
 #include "scenarios/loading/load.h"
+#include "sim/cluster/client_speeds.h"
 #include "sim/cluster/network_cost.h"
 #include "sim/cluster/nodes/profiles.h"
 
@@ -114,7 +115,8 @@ Overrides expand_profiles(Scenario& scenario, const std::vector<std::string>& ch
   std::vector<std::string> keys = {"cluster.device", "cluster.network.transport",
                                    "cluster.network.latency", "cluster.network.bandwidth",
                                    "cluster.network.port"};
-  std::erase_if(keys, [&](const auto& key) { return value_of(before, key) == value_of(scenario, key); });
+  std::erase_if(keys,
+                [&](const auto& key) { return value_of(before, key) == value_of(scenario, key); });
   return overrides_for(scenario, keys);
 }
 
@@ -305,9 +307,10 @@ class ClusterFit {
     Assembly& parts = parts_.at(row.overrides);
     Machine& machine = parts.machine;
     machine.cluster = make_cluster(scenario, machine.work, machine.cluster.message_size);
+    machine.cluster.client = parts.rounds->config().client;
     check_durations(scenario, parts);
     if (!measured_.are_all_reduces) return mean_step_seconds(parts);
-    const sim::Cluster& cluster = machine.cluster;
+    const sim::Cluster cluster = in_step(machine.cluster, 0);
     return base::seconds(
         all_reduce_cost(cluster, cluster.all_reduce, cluster.message_size).duration);
   }
@@ -342,7 +345,7 @@ class ClusterFit {
   const MeasuredSteps& measured_;
   const std::vector<MeasuredStep>& rows_;
   ScenarioLoader load_;
-  Overrides expansion_;  ///< see expand_profiles
+  Overrides expansion_;                                 ///< see expand_profiles
   std::string whole_text_;                              ///< the resolved scenario
   std::string text_;                                    ///< the scenario in timing-only mode
   std::vector<std::string> start_;                      ///< starting value of each key

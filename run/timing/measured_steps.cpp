@@ -137,7 +137,9 @@ class StepTimesReader {
 
   // Returns the index of the time column if the row is a header that has one.
   std::optional<std::size_t> place_of_times(std::span<const Field> row) const {
-    const auto is_exact = [](const Field& field) { return to_lowercase(field.text) == kTimeColumn; };
+    const auto is_exact = [](const Field& field) {
+      return to_lowercase(field.text) == kTimeColumn;
+    };
     const bool has_exact = std::ranges::any_of(row, is_exact);
     std::optional<std::size_t> place;
     for (std::size_t k = 0; k < row.size(); ++k) {

@@ -8,10 +8,12 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "sim/cluster/client_speeds.h"
 #include "sim/cluster/link_changes.h"
 #include "sim/cluster/link_names.h"
 #include "sim/cluster/links.h"
 #include "sim/cluster/nccl.h"
+#include "sim/cluster/network_cost.h"
 
 namespace consim::run {
 namespace {
@@ -40,6 +42,7 @@ class Remedies {
   void add_general() {
     add("no compute time anywhere", without_compute());
     add("all nodes as fast as the fastest", fastest(kAllNodes));
+    add("all clients as fast as the fastest", fastest_clients());
     add("no jitter", without_jitter());
     add("no latency anywhere", instant(Link::kAll));
     add("no bandwidth limit anywhere", unlimited(Link::kAll));
@@ -99,10 +102,24 @@ class Remedies {
   Overrides without_compute() const {
     scenarios::Scenario changed = run_.scenario();
     changed.cluster.step_time.reset();
-    Overrides overrides = step_time_overrides(changed, {base::Duration{1}});
+    Overrides overrides = config_.has_client_steps()
+                              ? client_steps(base::Duration{1})
+                              : step_time_overrides(changed, {base::Duration{1}});
     if (!std::holds_alternative<sim::Constant>(config_.jitter))
       overrides.push_back(without_jitter().front());
     return overrides;
+  }
+
+  Overrides client_steps(base::Duration time) const {
+    scenarios::Scenario changed = run_.scenario();
+    changed.cluster.client_speeds->keys.step_time = {{time}};
+    return overrides_for(changed, {"cluster.client_speeds.step_time"});
+  }
+
+  Overrides fastest_clients() const {
+    if (!config_.has_client_steps()) return {};
+    const auto [least, most] = std::ranges::minmax(run_.cluster().speeds->step_time);
+    return least == most ? Overrides{} : client_steps(least);
   }
 
   Overrides without_jitter() const {
@@ -116,6 +133,7 @@ class Remedies {
 
   // If only the stragglers' factors make the nodes differ, there is no need to list all step times.
   Overrides fastest(int node) const {
+    if (config_.has_client_steps()) return {};
     std::vector<base::Duration> times = run_.cluster().step_time;
     const base::Duration shortest = std::ranges::min(times);
     const std::vector<double> factors =
@@ -146,9 +164,7 @@ class Remedies {
 
   Overrides without_nccl_overhead() const {
     const sim::Cluster& cluster = run_.cluster();
-    if (cluster.all_reduce != sim::AllReduce::kNccl ||
-        std::ranges::none_of(run_.phases(), may_all_reduce) || sim::Nccl(cluster).servers() == 1)
-      return {};
+    if (!sends_with_nccl(cluster) || sim::Nccl(cluster).servers() == 1) return {};
     scenarios::Scenario changed = run_.scenario();
     changed.cluster.network.transport
         .emplace(cluster.nccl ? cluster.nccl->transport : sim::NcclTransport{})
@@ -195,6 +211,17 @@ class Remedies {
       network.nccl->latency = change.latency.value_or(network.nccl->latency);
       network.nccl->bandwidth = change.bandwidth.value_or(network.nccl->bandwidth);
       keys.emplace_back("cluster.network.nccl");
+    }
+    if (auto& clients = changed.cluster.client_speeds; is_all && clients) {
+      const sim::ClientProperties given = clients->merged();
+      const auto replace = [&](const char* key, auto member, const auto& value) {
+        if (!value || !(given.*member).any()) return;
+        clients->keys.*member = {{*value}};
+        keys.push_back(std::string("cluster.client_speeds.") + key);
+      };
+      replace("latency", &sim::ClientProperties::latency, change.latency);
+      replace("download", &sim::ClientProperties::download, change.bandwidth);
+      replace("upload", &sim::ClientProperties::upload, change.bandwidth);
     }
     if (network.server_bandwidth && change.bandwidth &&
         (is_all || change.link == server_link(run_.cluster()))) {

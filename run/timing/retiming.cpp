@@ -182,6 +182,8 @@ bool remove_outages(sim::OutageConfig& outages, int node) {
 }
 
 bool apply_remedy(sim::Cluster& cluster, const Remedy& remedy) {
+  if (cluster.speeds && remedy.kind != Remedy::kJitter && remedy.kind < Remedy::kLoss)
+    return false;  // only Retiming::with changes the speeds of clients
   switch (remedy.kind) {
     case Remedy::kCompute:
       cluster.step_time = {base::Duration{1}};
@@ -345,6 +347,7 @@ Retimed Retiming::with(const std::vector<std::string>& overrides) const {
   }
   sim::Cluster other = make_cluster(changed, {}, cluster().message_size);
   other.stays = cluster().stays;
+  other.client = cluster().client;
   return loses_learner ? run_watched(parts_, other, {}, steps_) : observe(other, steps_);
 }
 

@@ -12,6 +12,9 @@ StepProfile profile_step(scenarios::Scenario scenario,
   // With a step time, a timing-only run wouldn't count the work.
   if (std::exchange(scenario.cluster.step_time, {}))
     notes.emplace_back("runs of this scenario use cluster.step_time, not this time");
+  if (scenario.cluster.has_client_steps())
+    notes.emplace_back("runs of this scenario use the times of cluster.client_speeds instead");
+  scenario.cluster.client_speeds.reset();
   scenario.run.timing_only = true;
   const Machine machine = make_machine(scenario, make ? make(scenario) : make_task(scenario));
   const NamedDevice device = device_of(scenario.cluster);

@@ -7,6 +7,7 @@
 #include <iterator>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "analysis/node_order.h"
 #include "base/description/format.h"
@@ -106,10 +107,15 @@ RankedGraph rank_graph(const topologies::TopologySpec& spec, const sim::Cluster&
   return graph;
 }
 
+// If the graphs' messages pay NCCL's costs, so does the all-reduce.
+sim::AllReduce ranked_all_reduce(const sim::Cluster& cluster) {
+  return sends_with_nccl(cluster) ? sim::AllReduce::kNccl : sim::AllReduce::kFastest;
+}
+
 // Its suggested order is that of a ring.
 RankedGraph rank_all_reduce(sim::Cluster cluster, const Eigen::MatrixXd& costs) {
   RankedGraph graph{"all-reduce", 1, 1};
-  cluster.all_reduce = sim::AllReduce::kFastest;
+  cluster.all_reduce = ranked_all_reduce(cluster);
   cluster.server_bandwidth.reset();
   check_all_reduce(cluster);
   const topologies::Topology ring = topologies::make_topology(topologies::parse_topology_spec(
@@ -136,6 +142,7 @@ Overrides plain_run_overrides(const scenarios::Scenario& scenario, const sim::Cl
   if (scenario.optimizer.clip_after_average) all.emplace_back("optimizer.clip_after_average=false");
   if (!std::holds_alternative<sim::AllMembers>(config.members))
     all.emplace_back("cluster.members={kind=\"all\"}");
+  if (cluster.bucket.count > 0) all.emplace_back("cluster.network.bucket=\"0B\"");
   if (config.clients > cluster.nodes)
     all.push_back(fmt::format("cluster.clients={}", cluster.nodes));
   if (!config.client_state.tensors.empty()) all.emplace_back("cluster.client_state.tensors=[]");
@@ -143,7 +150,8 @@ Overrides plain_run_overrides(const scenarios::Scenario& scenario, const sim::Cl
 }
 
 // Adds the keys other than the row's topology and algorithm.
-void complete_overrides(RankedGraph& graph, scenarios::Scenario scenario, const Overrides& plain) {
+void complete_overrides(RankedGraph& graph, scenarios::Scenario scenario, const Overrides& plain,
+                        sim::AllReduce collective) {
   if (graph.steps == 0) return;
   scenarios::NetworkConfig& network = scenario.cluster.network;
   const bool is_all_reduce = !graph.collective.empty(), moves = !graph.hosts.empty();
@@ -156,9 +164,10 @@ void complete_overrides(RankedGraph& graph, scenarios::Scenario scenario, const 
   if (moves) keys.emplace_back("cluster.network.hosts");
   // An override can remove a key only by replacing its table.
   if (is_all_reduce && network.server_bandwidth) keys = {"cluster.network"};
-  network.collective = sim::AllReduce::kFastest;
+  network.collective = collective;
+  network.bucket = {};
   network.hosts = graph.hosts;
-  network.server_bandwidth.reset();
+  if (std::exchange(network.server_bandwidth, std::nullopt)) network.links.clear();
   graph.overrides.push_back(fmt::format("run.steps={}", graph.steps));
   std::ranges::copy(plain, std::back_inserter(graph.overrides));
   std::ranges::copy(overrides_for(scenario, keys), std::back_inserter(graph.overrides));
@@ -167,6 +176,9 @@ void complete_overrides(RankedGraph& graph, scenarios::Scenario scenario, const 
 // A result knows its step times and message size, even if its model was passed from Python.
 sim::Cluster cluster_to_rank(scenarios::Scenario scenario, const std::string& file,
                              const std::function<Task(const scenarios::Scenario&)>& make) {
+  if (scenario.cluster.client_speeds)
+    base::refuse_file(file, "a ranking needs speeds that belong to the nodes",
+                      "replace cluster.client_speeds by cluster.step_time and cluster.network");
   if (scenario.script) {
     if (!scenario.cluster.step_time || !scenario.cluster.message_size)
       base::refuse_file(file, "the scenario launches a script, whose model is unknown",
@@ -198,7 +210,7 @@ std::vector<std::string> ranking_notes(const scenarios::Scenario& scenario,
                                        const sim::Cluster& cluster) {
   const scenarios::ClusterConfig& config = scenario.cluster;
   std::vector<std::string> notes =
-      unchecked_notes(cluster, sim::AllReduce::kFastest, cluster.message_size);
+      unchecked_notes(cluster, ranked_all_reduce(cluster), cluster.message_size);
   if (scenario.script)
     notes.emplace_back(
         "a script chooses its own algorithm, so the suggested keys are for a scenario with a "
@@ -207,6 +219,8 @@ std::vector<std::string> ranking_notes(const scenarios::Scenario& scenario,
     notes.emplace_back(
         "no order is suggested, since consecutive nodes fill cluster.network.servers; with "
         "regions, list the servers of each together in `placement`");
+  if (cluster.bucket.count > 0)
+    notes.emplace_back("cluster.network.bucket is ignored: no row overlaps with the backward pass");
   if (cluster.loss.is_final())
     notes.emplace_back(
         "the steps are those without cluster.network.loss; with dropped messages, gossip "
@@ -275,7 +289,8 @@ ClusterRanking rank_on_cluster(const scenarios::Scenario& scenario, const Rankin
     return graph.steps == 0 ? std::numeric_limits<double>::infinity() : graph.best_seconds;
   });
   const Overrides plain = plain_run_overrides(scenario, cluster);
-  for (RankedGraph& graph : graphs) complete_overrides(graph, scenario, plain);
+  for (RankedGraph& graph : graphs)
+    complete_overrides(graph, scenario, plain, ranked_all_reduce(cluster));
   ClusterRanking ranking{graphs, ranking_notes(scenario, cluster)};
   if (options.gossip_rounds > kMaxSuggestedRounds)
     ranking.notes.push_back(fmt::format(

@@ -34,7 +34,8 @@ description::Format<LinkChange> link_or_group() {
     if (value.get<std::int64_t>() != nullptr) return number.read(value, at, out.link);
     const auto* text = value.get<std::string>();
     if (text == nullptr || text->size() > kMaxLinkName) return at.unexpected(value, allowed);
-    const auto* group = std::ranges::find_if(kLinkGroups, [&](auto one) { return one.first == *text; });
+    const auto* group =
+        std::ranges::find_if(kLinkGroups, [&](auto one) { return one.first == *text; });
     if (group == std::end(kLinkGroups))
       out.name = *text;
     else
@@ -47,7 +48,8 @@ description::Format<LinkChange> link_or_group() {
       if (link == change.link) return Value{std::string(name), {}};
     return number.write(change.link);
   };
-  return {allowed, [=] { return either_schema(number.schema(), any_text().schema()); }, read, write};
+  return {allowed, [=] { return either_schema(number.schema(), any_text().schema()); }, read,
+          write};
 }
 
 [[noreturn]] void refuse_change(std::size_t index, const char* key, const std::string& what,
@@ -72,15 +74,12 @@ int link_named(const Fabric& fabric, const std::vector<int>& hosts, const std::s
                   "expected one, such as " + some_links(fabric, links.front(), links.back()));
   const int count = static_cast<int>(fabric.cables.size());
   const int last = fabric.regions > 1 ? fabric.hosts + 1 : count - 1;
-  std::vector<std::string> known = {"all", "between_switches", "in_servers"};
-  for (int link = 0; link < std::min(count, 10'000); ++link)
-    if (!fabric.names.empty() && cables_of(fabric, link)[1] >= link)
-      known.push_back(link_name(fabric, link));
+  const std::vector<std::string> groups = {"all", "between_switches", "in_servers"};
   refuse_change(index, "link", fmt::format(R"(the fabric has no link "{}")", name),
                 count == 0 ? R"(expected "all")"
                            : R"(expected "all", or the two ends of a link, such as )" +
                                  some_links(fabric, 0, last) + "; both directions are changed",
-                base::nearest(name, known));
+                base::nearest(name, groups));
 }
 
 bool joins_gpus(const Fabric& fabric, int cable) {
@@ -103,17 +102,17 @@ void require_changeable(const Fabric& fabric, const LinkChange& change, std::siz
   const int link = change.link;
   if (link != LinkChange::kAll && chosen_cables(fabric, link).empty())
     refuse_change(index, "link",
-           link >= 0                        ? fmt::format("the fabric has no link {}", link)
-           : link == LinkChange::kInServers ? "no GPUs are joined by cluster.network.servers"
-                                            : "the fabric has no links between switches",
-           fmt::format("expected \"all\" or a number below {}", fabric.cables.size()));
+                  link >= 0                        ? fmt::format("the fabric has no link {}", link)
+                  : link == LinkChange::kInServers ? "no GPUs are joined by cluster.network.servers"
+                                                   : "the fabric has no links between switches",
+                  fmt::format("expected \"all\" or a number below {}", fabric.cables.size()));
   if (link < 0 || !change.latency) return;
   if (joins_gpus(fabric, link))
     refuse_change(index, "latency", "all links within servers have the same latency",
-           "expected link = \"in_servers\"");
+                  "expected link = \"in_servers\"");
   if (fabric.regions > 0 && link < fabric.hosts)
     refuse_change(index, "latency", "the port of a host in a region has no latency of its own",
-           "expected a link between regions");
+                  "expected a link between regions");
 }
 
 void change_link(Fabric& fabric, const LinkChange& change) {
@@ -137,8 +136,9 @@ description::Fields<LinkChange> LinkChange::keys() {
   fields
       .add([](LinkChange& whole) -> LinkChange& { return whole; }, link_or_group(),
            {.name = "link",
-            .doc = "a link as `consim explain` names it, such as `region eu - region us`, or a group of "
-"links. A link's number works too, but depends on the number of nodes",
+            .doc = "a link as `consim explain` names it, such as `region eu - region us`, or a "
+                   "group of "
+                   "links. A link's number works too, but depends on the number of nodes",
             .required = true})
       .add(&LinkChange::latency, optional(duration(Zero::kAllowed), "unchanged"),
            {.name = "latency",

@@ -36,7 +36,8 @@ std::pair<LinkEnd, LinkEnd> ends_of(const Fabric& fabric, int link) {
   if (!fabric.region_of.empty())
     return {{"host", link}, {"region", fabric.region_of[static_cast<std::size_t>(link)]}};
   const auto end = [&](int vertex) -> LinkEnd {
-    if (!fabric.in_file.empty()) return {"vertex", fabric.in_file[static_cast<std::size_t>(vertex)]};
+    if (!fabric.in_file.empty())
+      return {"vertex", fabric.in_file[static_cast<std::size_t>(vertex)]};
     if (vertex < fabric.hosts) return {"host", vertex};
     if (vertex >= fabric.first_spine) return {"spine", vertex - fabric.first_spine};
     return {fabric.is_store ? "store" : "switch", vertex - fabric.hosts};
