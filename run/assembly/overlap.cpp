@@ -26,8 +26,8 @@ Overlapped overlapped(const Assembly& parts) {
     const auto rule = sim::make_rule(phase.algorithm.rule, variables);
     if (may_all_reduce(phase)) include(found.all_reduce, variables.early());
     const sim::RoundPolicy policy(agreement(phase, parts.learning_rate, 0), 0);
-    if (sim::is_asynchronous(rule->mixing()) || policy.averages_exactly() || policy.decides_first() ||
-        std::holds_alternative<sim::ByPieces>(rule->mixing()))
+    if (sim::is_asynchronous(rule->mixing()) || policy.averages_exactly() ||
+        policy.decides_first() || std::holds_alternative<sim::ByPieces>(rule->mixing()))
       continue;
     for (const sim::StepKind& kind : sim::step_kinds(*rule)) {
       const std::vector<sim::Exchange> all = rule->exchanges(kind);

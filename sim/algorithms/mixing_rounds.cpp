@@ -176,7 +176,8 @@ void RelaySum::send(NodeId node, Tag tag, Outbox& outbox) {
     for (const Received& one : last)
       if (one.from != to) terms.push_back(kept(one.version, outgoing_));
     outbox.combine(outgoing_, terms);
-    outbox.send({.to = to, .tag = tag, .variables = outgoing_, .numbers = 1, .is_synchronous = true});
+    outbox.send(
+        {.to = to, .tag = tag, .variables = outgoing_, .numbers = 1, .is_synchronous = true});
   }
   outbox.zero(outgoing_);
   for (const Received& one : last) outbox.drop(one.version);

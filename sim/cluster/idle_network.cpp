@@ -15,7 +15,7 @@ LastArrival last_on_ports(const Cluster& cluster, const std::vector<Transfer>& m
   std::vector<std::size_t> order(messages.size());
   std::iota(order.begin(), order.end(), 0);
   std::ranges::stable_sort(order, {}, [&](std::size_t i) { return ready[i]; });
-  Network network(cluster.link, cluster.nodes);
+  Network network(cluster.link.wire(), cluster.nodes);
   LastArrival last;
   for (const std::size_t i : order) {
     const auto& [from, to, size] = messages[i];
@@ -63,7 +63,8 @@ base::Duration IdleNetwork::host_time(const Transfer& message) {
 
 // Returns when each message has been prepared by its sender, and the total for each sender.
 IdleNetwork::Prepared IdleNetwork::prepare(const std::vector<Transfer>& messages) {
-  Prepared prepared{.senders = std::vector<base::Duration>(static_cast<std::size_t>(cluster_.nodes))};
+  Prepared prepared{.senders =
+                        std::vector<base::Duration>(static_cast<std::size_t>(cluster_.nodes))};
   for (const Transfer& one : messages) {
     base::Duration& busy = prepared.senders[static_cast<std::size_t>(one.from)];
     lengthen(busy, cluster_.link.overhead + host_time(one));

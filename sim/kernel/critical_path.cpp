@@ -58,6 +58,7 @@ void CriticalPath::sends_with_care(const Event& message, const Sending& before) 
   parent = extend(parent, {Cause::kTransfer, 0, 0, before.download}, Role::kCollective);
   parent = extend(parent, {Cause::kTransfer, message.source, message.source, before.on_host});
   parent = extend(parent, {Cause::kLatency, 0, 0, before.start});
+  parent = extend(parent, on_route(message, Cause::kLatency, before.overhead));
   const std::int64_t failed =
       loss.probability > 0 ? failures(loss, cluster_.seed, place_of(message)) : 0;
   if (failed > 0) {
@@ -72,7 +73,7 @@ void CriticalPath::sends_with_care(const Event& message, const Sending& before) 
   }
   if (has_client_links(cluster_)) {
     const NodeId from = message.source;
-    parent = extend(parent, {Cause::kLatency, from, from, cluster_.link.overhead + before.latency});
+    parent = extend(parent, {Cause::kLatency, from, from, before.latency});
     parent = extend(parent, {Cause::kTransfer, from, from, before.transfer});
   }
   put(message, parent);
@@ -169,14 +170,15 @@ void CriticalPath::collect(bool always_folds) {
 void CriticalPath::add_delays(Id id, Result& sums) {
   const Activity& one = at(id);
   const base::Duration duration = one.end - at(one.parent).end;
-  if (one.role == Role::kMessage && has_client_links(cluster_))  // see sends_with_care
-    sums.delays.push_back({Cause::kQueueing, 0, 0, duration});
-  else if (one.role == Role::kMessage)
-    for (const Delay& part : links_.split({one.from, one.to, one.size}, duration))
-      sums.delays.push_back(part);
-  else
-    (one.role == Role::kCollective ? sums.collective_delays : sums.delays)
+  if (one.role != Role::kMessage)
+    return (one.role == Role::kCollective ? sums.collective_delays : sums.delays)
         .push_back({one.cause, one.from, one.to, duration});
+  if (has_client_links(cluster_))  // see sends_with_care
+    return sums.delays.push_back({Cause::kQueueing, 0, 0, duration});
+  const base::Duration overhead = cluster_.link.overhead;  // it precedes the activity
+  auto parts = links_.split({one.from, one.to, one.size}, overhead + duration);
+  parts.front().duration -= overhead;
+  sums.delays.insert(sums.delays.end(), parts.begin(), parts.end());
 }
 
 void CriticalPath::fold() {

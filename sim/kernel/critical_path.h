@@ -41,11 +41,12 @@ class CriticalPath {
     base::Time begin;
     bool is_critical = false;
   };
-  /// The delays before a message enters the network, besides its own overhead.
+  /// The delays before a message enters the network.
   struct Sending {
     base::Duration offline = {};
     base::Duration on_host = {};  ///< serialization and uploads (dispatch.h)
     base::Duration start = {};    ///< the overheads of earlier messages, and a library's start time
+    base::Duration overhead = {};  ///< the message's own, unless it was paid during another wait
     base::Duration download = {};  ///< of an average from the server (server_transfers.h)
     /// Times of one copy between two clients' links, which `Links` can't derive from the nodes.
     base::Duration latency = {}, transfer = {};
@@ -87,7 +88,8 @@ class CriticalPath {
   /// Overload for an event that follows these delays of a collective.
   void schedules(const Event& event, std::span<const Delay> delays);
   void sends(const Event& message, const Sending& before) {
-    if (is_plain_ && (before.offline + before.on_host + before.start).count() == 0) [[likely]]
+    const base::Duration wait = before.offline + before.on_host + before.start + before.overhead;
+    if (is_plain_ && wait.count() == 0) [[likely]]
       return put(message, here());
     sends_with_care(message, before);
   }
@@ -96,8 +98,7 @@ class CriticalPath {
   }
   /// Reports that the message being handled arrives later, for this cause.
   void delays(const Event& message, Cause cause, base::Duration duration) {
-    const NodeId from = links_.any() ? message.source : 0, to = links_.any() ? message.target : 0;
-    put(message, extend(here(), {cause, from, to, duration}));
+    put(message, extend(here(), on_route(message, cause, duration)));
   }
   /// Reports that the event being handled is put off, since its target is offline.
   void postpones(const Event& event, base::Duration offline) {
@@ -162,6 +163,11 @@ class CriticalPath {
   Id extend(Id parent, const Delay& delay, Role role = Role::kDelay);
   Id after_outage(NodeId node, base::Duration offline) {
     return extend(here(), {Cause::kOutage, node, node, offline});
+  }
+
+  /// Without a fabric, all routes are alike, and delays name node 0.
+  Delay on_route(const Event& message, Cause cause, base::Duration duration) const {
+    return {cause, links_.any() ? message.source : 0, links_.any() ? message.target : 0, duration};
   }
 
   Slot& slot(const Event& event) {

@@ -247,7 +247,8 @@ class Engine {
   base::Bandwidth rate_of(const Event& message);
   SendCost library_cost(const Event& message, int nccl_ranks);
   std::optional<base::Time> turn_of(const Event& message);
-  void upload(const Event& message);
+  base::Duration download_left(const Event& message, base::Time time);
+  void prepare(Event& message, bool repeats);
   void send(NodeId node, const Send& intent);
   void offer(const Event& message, std::uint32_t bucket);
   void post(NodeId node, Rendezvous::Turn turn);

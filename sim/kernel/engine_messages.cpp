@@ -1,6 +1,6 @@
 // The way of a message through the engine:
 //
-//   send -> (waits for its receiver) -> depart -> (packet_arrived) -> message_received -> deliver
+//   send -> prepare -> (waits for its receiver) -> depart -> message_received -> deliver
 #include <algorithm>
 #include <bit>
 #include <cstring>
@@ -106,20 +106,34 @@ std::optional<base::Time> Engine::turn_of(const Event& message) {
   return send_queues_.admit(sender, {online(sender), std::min(end, base::kEndOfTime)}, busy);
 }
 
-// The store sends the downloads, so a node pays only for this upload.
-void Engine::upload(const Event& message) {
-  const Transfer own{message.source, message.source, message.size()};
-  dispatch_->ready(own, std::max(message.time, online(message.source)), false);
-  if (path_ != nullptr) path_->links().add(own);
-  at(message.source).bytes_sent += own.size.count;
-  bytes_sent_ += own.size.count;
+// Returns how long the message's sender still downloads a server's average after `time`.
+base::Duration Engine::download_left(const Event& message, base::Time time) {
+  ServerTransfers* server = collectives_.server();
+  if (server == nullptr) return {};
+  const ServerTransfer& model = server->download(message.source, step_of_sender(message));
+  return model.exists() ? std::clamp(model.end(), time, base::kEndOfTime) - time : base::Duration{};
+}
+
+// Sets message.time to when its sender has prepared it, which doesn't wait for the receiver. A
+// store sends the downloads, so a node pays only for the upload.
+inline void Engine::prepare(Event& message, bool repeats) {
+  if (!dispatch_) [[likely]]
+    return;
+  const NodeId from = message.source;
+  base::Time begin = std::max(message.time, online(from));
+  begin += download_left(message, begin);
+  message.time = dispatch_->ready({from, message.target, message.size()}, begin, repeats);
+  if (!cluster_.fabric.is_store || repeats) return;
+  if (path_ != nullptr) path_->links().add({from, from, message.size()});
+  at(from).bytes_sent += message.size().count;
+  bytes_sent_ += message.size().count;
 }
 
 void Engine::transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, int nccl_ranks) {
   if (time_exhausted_) return;
   Event message{.time = now_, .target = to, .source = from, .tag = tag};
   set_fields(message, {.size = checked(size), .is_matched = true});
-  if (cluster_.fabric.is_store) upload(message);
+  prepare(message, false);
   const bool is_nccl = cluster_.all_reduce == AllReduce::kNccl;
   depart(message, nccl_ranks == 0 && is_nccl ? nccl_ranks_ : nccl_ranks);
 }
@@ -136,7 +150,7 @@ void Engine::send(NodeId id, const Send& intent) {
     if (!turn) return;
     message.time = *turn;
   }
-  if (cluster_.fabric.is_store && !intent.repeats) upload(message);
+  prepare(message, intent.repeats);
   if (swarm_ && !is_lost(message)) message.version = swarm_->share(id, intent.variables);
   if (waits)
     offer(message, Rendezvous::Turn::kLast);
@@ -181,7 +195,7 @@ void Engine::send_bucket(NodeId node) {
     Event message{.time = now_, .target = to, .source = node, .tag = buckets.tag};
     set_fields(message,
                {checked(buckets.each), EventClass::kPacketArrived, true, EventKind::kBucket, true});
-    if (cluster_.fabric.is_store && to == buckets.receivers.front()) upload(message);
+    prepare(message, to != buckets.receivers.front());
     if (!time_exhausted_) offer(message, buckets.sent);
   }
 }
@@ -258,22 +272,17 @@ void Engine::depart(Event message, int nccl_ranks) {
   message.sequence = sender.sequence;
   // The sender can be offline at the start of the run, or when its receiver arrives.
   const base::Time back = online(from);
-  base::Time begin = std::max(back, message.time);
-  CriticalPath::Sending sending{.offline = back - now_};
-  if (ServerTransfers* server = collectives_.server()) [[unlikely]]
-    if (const ServerTransfer& model = server->download(from, step_of_sender(message));
-        model.exists() && model.end() > begin)
-      begin += sending.download = std::min(model.end(), base::kEndOfTime) - begin;
+  CriticalPath::Sending sending{.offline = back - now_, .download = download_left(message, back)};
+  base::Time ready = std::max(back + sending.download, message.time);
   if (has_client_links_) [[unlikely]] {
     sending.latency = latency_of(message);
     sending.transfer = base::transfer_time(message.size(), rate_of(message));
   }
-  base::Time ready = begin;
   if (dispatch_) [[unlikely]] {
-    const Transfer transfer{from, to, message.size()};
-    ready = dispatch_->ready(transfer, begin, cluster_.fabric.is_store);
-    sending.on_host = dispatch_->per_byte(transfer, ready - begin);
-    sending.start = std::max(ready - begin - sending.on_host - cluster_.link.overhead, {});
+    const base::Duration wait = ready - back - sending.download;
+    sending.on_host = dispatch_->per_byte({from, to, message.size()}, wait);
+    sending.overhead = std::min(wait - sending.on_host, cluster_.link.overhead);
+    sending.start = wait - sending.on_host - sending.overhead;
   }
   if (nccl_ranks > 0 || !buckets_.empty()) [[unlikely]] {
     const SendCost cost = library_cost(message, nccl_ranks);

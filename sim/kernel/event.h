@@ -72,9 +72,9 @@ struct EventClassScope {
     kMessageReceived,  ///< this and the next two: see the payloads of the same names
     kCollectiveDone,
     kComputeDone,
-    kGraceOver,  ///< internal to the engine: the grace period of a quorum average ends
-    kWakeUp,     ///< see Engine::wake
-    kSendsDone,  ///< internal: a node's messages have arrived while it was offline
+    kGraceOver,    ///< internal to the engine: the grace period of a quorum average ends
+    kWakeUp,       ///< see Engine::wake
+    kSendsDone,    ///< internal: a node's messages have arrived while it was offline
     kBucketReady,  ///< internal: the backward pass has produced a bucket (buckets.h)
     kLast = kBucketReady
   };

@@ -1,6 +1,6 @@
 consim_add_test(algorithms
   SOURCES closed_forms.cpp consensus_control.cpp cycle_mean.cpp delivery_order.cpp dsgd.cpp dsgd_control.cpp
-       neighbours.cpp shared_ports.cpp
+       neighbours.cpp rendezvous.cpp shared_ports.cpp
   LINK consim::algorithms consim_timing_support rapidcheck)
 
 add_library(consim_rule_support STATIC rule_run.cpp)

@@ -68,10 +68,15 @@ BOOST_DATA_TEST_CASE(a_round_takes_latency_plus_transfer_when_messages_do_not_sh
                      kOrders* kRounds* kComputes* kOverheads, order, rounds, compute, overhead) {
   Timing timing{order, rounds, Duration{compute}};
   timing.link.overhead = Duration{overhead};
-  const Duration round = timing.link.overhead + kLink.latency + kTransfer;
-  for (const auto& senders : {tests::ring(2), tests::ring(7), tests::path(5), tests::complete(6),
-                              tests::directed_exponential(9), tests::random_connected(12, 9, 4)})
+  for (const auto& senders :
+       {tests::ring(2), tests::ring(7), tests::complete(6), tests::directed_exponential(9)}) {
+    const Duration round =
+        std::ssize(senders[0]) * timing.link.overhead + kLink.latency + kTransfer;
     check_step_time(run(senders, timing), step_time(timing, round));
+  }
+  timing.link.overhead = {};
+  for (const auto& senders : {tests::path(5), tests::random_connected(12, 9, 4)})
+    check_step_time(run(senders, timing), step_time(timing, kLink.latency + kTransfer));
 }
 
 BOOST_DATA_TEST_CASE(a_round_on_a_circulant_graph_takes_degree_transfers_when_ports_are_shared,
@@ -83,7 +88,7 @@ BOOST_DATA_TEST_CASE(a_round_on_a_circulant_graph_takes_degree_transfers_when_po
        {tests::ring(2), tests::ring(3), tests::ring(8), tests::complete(7),
         tests::circulant(11, {1, 3, 8, 10}), tests::directed_exponential(12)}) {
     const auto degree = static_cast<std::int64_t>(senders[0].size());
-    const Duration round = kLink.latency + degree * (timing.link.overhead + kTransfer);
+    const Duration round = kLink.latency + timing.link.overhead + degree * kTransfer;
     check_step_time(run(senders, timing), step_time(timing, round));
   }
 }
@@ -104,12 +109,16 @@ struct Exchange {
 
 using Times = std::vector<base::Time>;
 
-// T_i <- max(T_i, max_{j sends to i} T_j + delay)
+// T_i <- max over the nodes j that i sends to or receives from of max(T_i, T_j) + delay
 Times gossip_round(const tests::Senders& senders, const Times& entered) {
   Times left = entered;
   for (std::size_t i = 0; i < senders.size(); ++i)
-    for (const std::int32_t j : senders[i])
-      left[i] = std::max(left[i], entered[static_cast<std::size_t>(j)] + kDelay);
+    for (const std::int32_t sender : senders[i]) {
+      const auto j = static_cast<std::size_t>(sender);
+      const base::Time arrival = std::max(entered[i], entered[j]) + kDelay;
+      left[i] = std::max(left[i], arrival);
+      left[j] = std::max(left[j], arrival);
+    }
   return left;
 }
 
@@ -174,7 +183,7 @@ BOOST_DATA_TEST_CASE(jittered_nodes_follow_the_max_plus_recursion,
   check(senders, cluster, {order, rounds});
 }
 
-// One node is 50 times slower, so that its neighbours wait with several rounds' messages early.
+// One node is 50 times slower, so that its neighbours' messages wait for it.
 BOOST_DATA_TEST_CASE(a_strong_straggler_follows_the_max_plus_recursion,
                      kPlusOrders* kPlusRounds* data::xrange(kGraphs.size()), order, rounds, graph) {
   const auto& senders = kGraphs[graph];

@@ -51,11 +51,12 @@ TimedGraph timed_graph(const tests::Senders& senders, const Cluster& cluster,
     boost::add_edge(from, to, {static_cast<double>(time.count()), {steps}}, graph);
   };
   for (std::size_t i = 0; i < n; ++i) {
-    for (std::size_t r = 0; r < k; ++r) {
-      add(vertex(i, r), vertex(i, r + 1), Duration{0}, 0);
-      for (const std::int32_t j : senders[i])
-        add(vertex(static_cast<std::size_t>(j), r), vertex(i, r + 1), kDelay, 0);
-    }
+    // A message starts when both of its nodes are in the round, and both wait for it.
+    for (std::size_t r = 0; r < k; ++r)
+      for (const std::int32_t sender : senders[i])
+        for (const std::size_t from : {i, static_cast<std::size_t>(sender)})
+          for (const std::size_t to : {i, static_cast<std::size_t>(sender)})
+            add(vertex(from, r), vertex(to, r + 1), kDelay, 0);
     if (exchange.order == Order::kAdaptThenCombine) {
       add(vertex(i, k), vertex(i, 0), cluster.step_time[i], 1);
     } else {

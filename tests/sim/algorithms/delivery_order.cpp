@@ -188,16 +188,17 @@ BOOST_AUTO_TEST_CASE(a_lost_message_comes_later_or_is_given_up) {
     const Loss loss{.kind = kind, .probability = 0.4, .timeout = Duration{7}};
     const Cluster cluster = pair_with(loss);
     const tests::TimedRun run = run_on(cluster, kSteps);
-    std::array<Time, 2> now{};
+    Time now{};
     for (std::uint32_t step = 0; step < kSteps; ++step) {
-      const std::array<Time, 2> sent{now[0] + kCompute, now[1] + kCompute};
+      const Time sent = now + kCompute;
+      Time last = sent;
       for (int to = 0; to < 2; ++to) {
-        const auto from = static_cast<std::size_t>(1 - to), node = static_cast<std::size_t>(to);
         const std::int64_t lost = failures(loss, cluster.seed, {1 - to, to, step, 0});
         const std::int64_t copies = kind == kResent ? lost + 1 : 1;
-        now[node] = std::max(sent[node], sent[from] + copies * kLatency + lost * loss.timeout);
-        BOOST_TEST((run.ends[node][step] == now[node]));
+        last = std::max(last, sent + copies * kLatency + lost * loss.timeout);
       }
+      now = last;  // both nodes wait for both messages
+      BOOST_TEST((run.ends[0][step] == now && run.ends[1][step] == now));
     }
   }
 }
@@ -209,10 +210,10 @@ BOOST_AUTO_TEST_CASE(neighbours_wait_for_a_node_that_is_away) {
   const auto end = [&](std::size_t node, std::size_t step) {
     return run.ends[node][step].time_since_epoch().count();
   };
-  BOOST_TEST(end(1, 0) == 25);  // 15 later
+  BOOST_TEST(end(1, 0) == 26);  // 15 later
   BOOST_TEST(end(0, 0) == 26);
   BOOST_TEST(end(1, 1) == 37);
-  BOOST_TEST(end(0, 1) == 36);
+  BOOST_TEST(end(0, 1) == 37);
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
-// Shared ports: a run equals the fixed point of the ports' first-in-first-out recursion.
+// Shared ports: if messages leave at once, as those of asynchronous algorithms do, a run equals the
+// fixed point of the ports' first-in-first-out recursion.
 //
 // The recursion knows no events and no queue. All messages of a run are known in advance; from a
 // guess of when each node enters each exchange follow, sender by sender, when heads arrive, then,
@@ -78,10 +79,11 @@ class Ports {
 
  private:
   void leave_senders() {
-    std::vector<Time> free(n_);
+    std::vector<Time> prepared(n_), free(n_);
     for (Message& m : messages_) {  // in each sender's order
-      const Time begin =
-          std::max(free[m.from], enter_[m.from][m.exchange]) + cluster_.link.overhead;
+      prepared[m.from] =
+          std::max(prepared[m.from], enter_[m.from][m.exchange]) + cluster_.link.overhead;
+      const Time begin = std::max(free[m.from], prepared[m.from]);
       free[m.from] = begin + kTransfer;
       m.head = begin + cluster_.link.latency;
     }
@@ -141,12 +143,44 @@ LinkModel link(std::int64_t overhead) {
           .sharing = Sharing::kNic};
 }
 
+// Passes on the intents of a timing-only algorithm, with messages that don't wait for receivers.
+class SendsAtOnce final : public Algorithm {
+ public:
+  explicit SendsAtOnce(Algorithm& inner) : inner_(inner) {}
+
+  StepRange steps() const override { return inner_.steps(); }
+  void begin_step(NodeId node, std::uint32_t step, Outbox& outbox) override {
+    inner_.begin_step(node, step, own_);
+    pass_on(outbox);
+  }
+  void on(NodeId node, const Payload& event, Outbox& outbox) override {
+    inner_.on(node, event, own_);
+    pass_on(outbox);
+  }
+  void save(base::Saver&) override {}
+  void load(base::Loader&) override {}
+
+ private:
+  void pass_on(Outbox& outbox) {
+    for (const Intent& intent : own_.intents()) {
+      if (const auto* send = std::get_if<Send>(&intent)) outbox.send(send->to, send->tag);
+      if (const auto* compute = std::get_if<Compute>(&intent)) outbox.compute(compute->step);
+      if (const auto* end = std::get_if<EndStep>(&intent)) outbox.end_step(end->step, end->rounds);
+    }
+    own_.clear();
+  }
+
+  Algorithm& inner_;
+  Outbox own_{Outbox::For::kTimingOnly};
+};
+
 void check(const tests::Senders& senders, const Cluster& cluster, const Exchange& exchange) {
   const auto w = tests::uniform_mixing(senders);
   Phases dsgd =
       tests::dsgd_run(topologies::MixingSequence(w),
                       {.order = exchange.order, .rounds = exchange.rounds, .steps = kSteps});
-  const tests::TimedRun run = tests::timed_run(cluster, dsgd);
+  SendsAtOnce eager(dsgd);
+  const tests::TimedRun run = tests::timed_run(cluster, eager);
   const auto expected = Ports(senders, cluster, exchange).solve();
   for (std::size_t i = 0; i < senders.size(); ++i)
     for (std::uint32_t t = 0; t < kSteps; ++t)
@@ -217,7 +251,7 @@ BOOST_DATA_TEST_CASE(a_step_takes_the_compute_time_and_a_round,
   BOOST_TEST(time_of(cluster, mixing, 1).count() == (kStep + base::round_seconds(round)).count());
 }
 
-// In a torus messages wait for each other, in a star at the centre.
+// In a star, messages wait for each other at the center.
 BOOST_DATA_TEST_CASE(a_step_over_ports_takes_the_compute_time_and_a_round,
                      data::make({"ring:n=32", "torus:rows=4,cols=8", "star:n=32",
                                  "binary_tree:n=32", "complete:n=32"}),

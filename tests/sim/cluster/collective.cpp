@@ -134,7 +134,7 @@ BOOST_AUTO_TEST_CASE(the_fastest_depends_on_the_size) {
     return name_of(all_reduce_cost(AllReduce::kFastest, {48, Bytes{bytes}}, port, kReduction).kind);
   };
   BOOST_TEST(fastest(100) == "recursive_doubling");
-  BOOST_TEST(fastest(1'000'000'000) == "pipelined_ring");
+  BOOST_TEST(fastest(1'000'000'000) == "butterfly");  // its overheads overlap with its transfers
 }
 
 BOOST_AUTO_TEST_CASE(no_nodes_are_refused) {
