@@ -144,6 +144,9 @@ class Gallery(unittest.TestCase):
         self.assertLess(step_ms.dsgd.max(), 200)
         self.assertLess((step_ms.ad_psgd - 108).abs().max(), 3)
 
+    def test_phone_rounds(self) -> None:
+        self.assertEqual(self.run_script("phone_rounds")["seconds"].mean().round().tolist(), [37, 24, 17])
+
     def test_slow_link(self) -> None:
         seconds = self.run_script("slow_link")["seconds"]
         straggler = seconds.straggler / seconds.sum(axis="columns")

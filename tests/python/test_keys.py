@@ -94,6 +94,10 @@ VALUES: dict[str, list[Any]] = {
     "cluster.members.list": [[{"node": 1, "from": 1}], [{"node": 0, "from": 1}]],
     "cluster.clients": [8],
     "cluster.participants": [[[0, 1, 2, 3]], [[4, 5, 6, 7]]],
+    "cluster.client_speeds.table": [file("clients.csv")],
+    "cluster.client_speeds.step_time[uniform].high": ["3 ms", "5 ms"],
+    "cluster.client_speeds.latency[uniform].high": ["3 ms", "5 ms"],
+    "cluster.client_speeds.download[uniform].high": ["3 Mbit/s", "5 Mbit/s"],
     "cluster.client_state.tensors": [["1.bias"]],
     "cluster.network.server_bandwidth": ["1 Mbit/s"],
     "cluster.network.links": [[{"link": 0, "bandwidth": "1 Mbit/s"}]],
@@ -210,6 +214,7 @@ CONTEXTS: dict[str, dict[str, Any]] = {
     "cluster.device.peak_half": {"cluster.precision": "mixed", "cluster.device.peak_half": "1 MFLOP/s"},
     "cluster.device.matrix_efficiency": {"cluster.precision": "tf32", "cluster.device.peak_tf32": "1 MFLOP/s"},
     "cluster.precision": {"cluster.device": {**DEVICE, "peak_half": "9 MFLOP/s"}},
+    "cluster.client_speeds": {"cluster.clients": 8, "cluster.client_speeds.latency": "2 ms"},
     "cluster.members[random]": {"cluster.members.late": 0.25},
     "cluster.network.fabric[fat_tree]": SWITCHES,
     "cluster.network.fabric[regions]": {
@@ -264,7 +269,7 @@ NOT_FOR_CUSTOM_MODELS = r"workload\[(?!given)|workload\[given\]\.model|.*\[squar
 EXCEPTIONS = {
     r"script.*": "it replaces the workload; see test_launch_command.py",
     r"cluster\.device\.(memory|compute_capability)": "only launched scripts read them; see test_launch_machine.py",
-    r"cluster\.device\.(product_efficiency|attention_efficiency|host_bandwidth)": "see test_launch_clock.py",
+    r"cluster\.device\.(product_(efficiency|overlap)|attention_efficiency|host_bandwidth)": "see test_launch_clock.py",
     r"cluster\.network\.(servers|nccl)\..*": "see test_launch_clock.py",
     r"cluster\.network\.links\..*": "see test_suggested_keys.py of apps",
     r"cluster\.network\.transport\..*": "see test_measured_collectives.py, and test_collective_times.py of apps",
@@ -390,6 +395,7 @@ def verdict(case: Case) -> str:
 def setUpModule() -> None:
     (FILES / "ring.edges").write_text("0 1\n1 2\n2 3\n3 0\n")
     (FILES / "star.edges").write_text("0 1\n0 2\n0 3\n")
+    (FILES / "clients.csv").write_text("step_time (ms)\n" + "7\n" * 8)
     for rate in (1, 2):
         links = "".join(f"{host},4,{rate} Mbit/s\n" for host in range(4))
         (FILES / f"{rate}.csv").write_text(f"source,target,bandwidth\n{links}")
