@@ -192,7 +192,7 @@ class Remedies {
     scenarios::Scenario changed = run_.scenario();
     changed.cluster.network.links.push_back(change);
     for (Link& one : changed.cluster.network.links)
-      if (!one.name && one.link >= 0) one.name = link_name(fabric, one.link);
+      if (!one.name && one.link >= 0) one.name = link_name(fabric, one.link, "-");
     return overrides_for(changed, {"cluster.network.links"});
   }
 

@@ -183,6 +183,9 @@ sim::Cluster cluster_to_rank(scenarios::Scenario scenario, const std::string& fi
     if (!scenario.cluster.step_time || !scenario.cluster.message_size)
       base::refuse_file(file, "the scenario launches a script, whose model is unknown",
                         "set both cluster.step_time and cluster.message_size");
+    sim::AllReduce& collective = scenario.cluster.network.collective;
+    if (collective == sim::AllReduce::kBackend)
+      collective = sim::AllReduce::kRing;  // it is unknown
     return make_cluster(scenario, {}, {});
   }
   if (results::is_hdf5(file))

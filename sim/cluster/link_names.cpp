@@ -137,13 +137,15 @@ std::string end_name(const LinkEnd& end, const std::vector<std::string>& names) 
   return fmt::format("{} {}", end.kind, end.number);
 }
 
-std::string link_name(const std::string& one_end, const std::string& other_end) {
-  return one_end == other_end ? "the links within " + one_end : one_end + " – " + other_end;
+std::string link_name(const std::string& one_end, const std::string& other_end,
+                      std::string_view dash) {
+  return one_end == other_end ? "the links within " + one_end
+                              : fmt::format("{} {} {}", one_end, dash, other_end);
 }
 
-std::string link_name(const Fabric& fabric, int link) {
+std::string link_name(const Fabric& fabric, int link, std::string_view dash) {
   const auto [one, other] = ends_of(fabric, std::ranges::min(cables_of(fabric, link)));
-  return link_name(end_name(one, fabric.names), end_name(other, fabric.names));
+  return link_name(end_name(one, fabric.names), end_name(other, fabric.names), dash);
 }
 
 std::vector<int> links_named(const Fabric& fabric, const std::vector<int>& hosts,
@@ -152,7 +154,7 @@ std::vector<int> links_named(const Fabric& fabric, const std::vector<int>& hosts
   finder.read(without_blanks(text));
   const std::vector<int> links = finder.links();
   for (const int link : links)
-    if (link_name(fabric, link) == text) return {link};
+    if (link_name(fabric, link) == text || link_name(fabric, link, "-") == text) return {link};
   return links;
 }
 

@@ -26,8 +26,9 @@ namespace consim::sim {
 
 /// Returns the name of an end. `names` are those of the regions or vertices, if they have any.
 std::string end_name(const LinkEnd& end, const std::vector<std::string>& names);
-std::string link_name(const std::string& one_end, const std::string& other_end);
-std::string link_name(const Fabric& fabric, int link);
+std::string link_name(const std::string& one_end, const std::string& other_end,
+                      std::string_view dash = "–");
+std::string link_name(const Fabric& fabric, int link, std::string_view dash = "–");
 
 /// Returns the links that a text may mean, in order. Its ends may be in either order and in any
 /// letter case, with a dash, a comma, "and" or a space between them, and without the words "region"

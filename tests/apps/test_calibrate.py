@@ -67,6 +67,33 @@ class Calibrate(program.ProgramTest):
         done = self.run_ok("calibrate", self.scenario(SCENARIO), "--measured", slow, *words, "--fit", key, "--json")
         self.assertGreater(float(json.loads(done.stdout)["values"][key]), 1.5)
 
+    def test_a_column_acts_like_set(self):
+        # The defaults of the other keys follow from these, and the last scenario is invalid without its column.
+        plain = SCENARIO.replace('sharing = "none"\n', "").replace("nodes = 2", "nodes = 4")
+        for text, key, values in (
+            (plain, "cluster.network.upload", ("100 Mbit/s", "50 Mbit/s")),
+            (plain, "cluster.network.servers.gpus", (1, 2)),
+            (plain, "cluster.network.fabric.kind", ("star", "store")),
+            (plain.replace('"complete"', '"torus"').replace("allreduce", "dsgd").replace("= 4", "= 9"), "topology.nodes", (16,)),
+            (plain.replace('link = "ethernet-10g"', 'collective = "hierarchical"'), "cluster.network.servers.gpus", (2, 4)),
+        ):
+            with self.subTest(key):
+                scenario, lines = self.scenario(text), [f"{key},step_seconds"]
+                for value in values:
+                    done = self.run_ok("run", scenario, "--set", f"{key}={value}", "--overwrite", "--json", "-o", self.folder / "a.h5")
+                    lines.append(f"{value},{json.loads(done.stdout)['simulated_seconds'] / 3}")
+                done = self.run_ok("calibrate", scenario, "--measured", self.measured("\n".join(lines)), "--json")
+                # All steps are equally long, so only the rounding of doubles remains.
+                self.assertLess(max(map(abs, json.loads(done.stdout)["differences"])), 1e-9)
+
+    def test_exact_names_of_columns_win(self):
+        table = self.measured(f"time (ms),iteration (ms),nodes,topology.nodes,step_seconds\n1,2,3,8,{step_seconds(8, 1e6)}\n")
+        keys = (f"cluster.step_time={STEP} s", f"cluster.network.latency={LATENCY} s", "cluster.network.bandwidth=2 GB/s")
+        words = [word for key in keys for word in ("--set", key)]
+        done = self.run_ok("calibrate", self.scenario(SCENARIO), "--measured", table, *words, "--json")
+        self.assertLess(abs(json.loads(done.stdout)["differences"][0]), 1e-6)  # times are whole nanoseconds
+        self.assertIn("time (ms), iteration (ms), nodes", done.stderr)
+
     def test_a_table_can_give_what_a_link_says(self):
         slow = self.measured("cluster.network.latency,cluster.network.bandwidth,step_seconds\n50 us,1 Gbit/s,0.0091\n")
         without_link = SCENARIO.replace('link = "ethernet-10g"\n', "")
@@ -158,7 +185,7 @@ class Calibrate(program.ProgramTest):
                            ("topology.nodes,step_seconds\n2,-1\n", 'steps.csv:2:3: found "-1"; expected a positive time'),
                            ("topology.nodes,step_seconds\n0,1\n", "steps.csv:2:1: topology.nodes: found 0"),
                            ('topology.nodes,step_seconds\n"2,1\n', "steps.csv:2:1: found an unmatched quotation mark"),
-                           ("step_seconds,nodes,topology.nodes\n1,2,2\n", "steps.csv:1:20: found several columns called topology.nodes"),
+                           ("step_seconds,nodes,Nodes\n1,2,2\n", "steps.csv:1:20: found several columns called topology.nodes"),
                            ("step (s),step (ms)\n1,2\n", "steps.csv:1:10: found times in both")):
             self.refused("calibrate", scenario, "--measured", self.measured(text), "--fit", "cluster.step_time", says=[says])
         twice = ("--fit", "cluster.step_time", "--fit", "cluster.step_time")

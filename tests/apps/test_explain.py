@@ -108,7 +108,7 @@ class ClosedForms(Runs):
         # In each direction, 16 messages share the uplinks of the two leaves. Alone, each would take 1 ms.
         fabric = 'cluster.network.fabric={kind="fat_tree",hosts_per_switch=4,oversubscription=4}'
         found = self.explain(FLOWS, fabric, "topology.family=complete")
-        uplinks = ("switch 0 – switch 2", "switch 1 – switch 2")
+        uplinks = ("switch 0 – spine 0", "switch 1 – spine 0")
         self.assertEqual(sum(found["ns"].get(("queueing", link), 0) for link in uplinks), STEPS * 15 * MS)
         self.assertEqual(found["parts"][0]["cause"], "queueing")
         # The uplinks are busy for 16 ms of each step of 28 ms, up to the rounding of doubles.
@@ -118,7 +118,7 @@ class ClosedForms(Runs):
         # A message between the two leaves takes 2 ms instead of 1 ms, on both of their uplinks alike.
         fabric = 'cluster.network.fabric={kind="fat_tree",hosts_per_switch=4,oversubscription=8}'
         found = self.explain(FLOWS, fabric, "topology.family=complete", what_if=True)
-        for uplink in ("switch 0 – switch 2", "switch 1 – switch 2"):
+        for uplink in ("switch 0 – spine 0", "switch 1 – spine 0"):
             self.assertEqual(found["ns"]["transfer", uplink], STEPS * MS)
         one_switch = self.simulate(FLOWS, "topology.family=complete")
         self.assertEqual(found["after"]["no bandwidth limit between switches"], one_switch)

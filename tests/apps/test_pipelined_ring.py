@@ -142,10 +142,11 @@ class PipelinedRing(program.ProgramTest):
             (False, ring, "algorithm.kind=dsgd"),
             (False, ring, "cluster.step_time=10 s"),
             (False, ring, NETWORK + "latency=1 us"),
-            (False, ring, "algorithm={ kind = 'diloco', period = 5 }"),
+            (False, ring, "algorithm={ kind = 'local_sgd', period = 5 }"),
+            (True, ring, "algorithm={ kind = 'diloco', period = 5 }"),  # which starts with an average
         ]:
             done = self.run_ok("validate", self.scenario(SCENARIO), *options("--set", settings))
-            self.assertEqual("models NCCL" in done.stdout + done.stderr, noted, settings)
+            self.assertEqual("is slow on this network" in done.stdout + done.stderr, noted, settings)
 
     def test_topologies_can_be_compared_with_it(self):
         done = self.run_ok(

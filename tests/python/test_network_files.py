@@ -81,7 +81,17 @@ class FabricFiles(InFolder):
     def test_a_capacity_without_a_unit_is_left_unread_with_a_note(self) -> None:
         seconds, note = self.read(links("latency,capacity", "50 ms,3"))
         self.assertEqual(seconds, self.read(links("latency", "50 ms"))[0])
-        self.assertIn("capacity", note)
+        self.assertIn('"capacity" isn\'t read as the bandwidth, for which it needs a unit', note)
+
+    def test_plain_numbers_are_read_after_the_renaming_that_the_error_suggests(self) -> None:
+        for header in ("capacity,delay", "bandwidth,Latency"):
+            first, second = header.split(",")
+            with self.assertRaisesRegex(consim.InputError, f"a unit in the name, as in {first}_mbps"):
+                self.read(links(header, "100,50"))
+            with self.assertRaisesRegex(consim.InputError, f"a unit in the name, as in {second}_ms"):
+                self.read(links(second, "50"))
+            seconds, _ = self.read(links(f"{first}_mbps,{second}_ms", "100,50"))
+            self.assertAlmostEqual(seconds, 0.05 + 0.08 + 1e-6, delta=NANOSECONDS)
 
     def test_missing_and_guessed_values_are_noted(self) -> None:
         for text, note in (
@@ -170,6 +180,15 @@ class Regions(InFolder):
         for text in ("0 5\n7 0\n", ",0,1\n0,0,5\n1,7,0\n", "0,1\n0,5\n7,0\n"):
             with self.subTest(text):
                 self.check(0.007 + 0.001, 2, latency=self.write(text), latency_unit="ms")
+
+    def test_the_exact_name_of_a_column_wins(self) -> None:
+        for header in ("min_rtt,latency,max_rtt", "delay,Latency (ms),latency_p99", "min_rtt,rtt,max_rtt"):
+            table = self.write(links(header, "30,40,70", ("a,b", "b,a")))
+            self.assertIn("and not from", self.check(0.04 + 0.001, 2, latency=table, latency_unit="ms"))
+        table = self.write(links("sent_mbps,bandwidth,bandwidth_received", "1,80,2", ("a,b", "b,a")))
+        self.check(0.1, 2, bandwidth=table, bandwidth_unit="Mbit/s", latency=[[0, 0], [0, 0]])
+        with self.assertRaisesRegex(consim.InputError, 'one column called "latency"'):
+            self.check(0, 2, latency=self.write(links("min_rtt,avg_rtt", "30,40", ("a,b", "b,a"))))
 
     def test_notes(self) -> None:
         self.assertIn("opposite direction", self.check(0.006, 2, latency=[[0, "5 ms"], ["", 0]]))

@@ -108,7 +108,7 @@ class Calibrate(Strict):
         self.assertEqual(list(found.measurements["topology.nodes"]), [2, 4, 8, 16])
         # Fitted values have four digits.
         numpy.testing.assert_allclose(1e3 * found.measurements.simulated_seconds, frame["step time (ms)"], rtol=1e-3)
-        with self.assertWarnsRegex(UserWarning, "models NCCL"):
+        with self.assertWarnsRegex(UserWarning, "is slow on this network"):
             self.assertAlmostEqual(1e3 * consim.run(found.scenario).simulated_seconds / 3, frame.iloc[2, 1], places=3)
 
     def test_a_custom_model_gives_its_step_time_and_message_size(self) -> None:
@@ -118,6 +118,12 @@ class Calibrate(Strict):
         self.assertLess(found.measurements.difference.abs().max(), 1e-9)  # the same simulation, up to rounding
         recorded = consim.rank_topologies(cluster=consim.run(RING, **task()))
         pandas.testing.assert_frame_equal(consim.rank_topologies(cluster=RING, **task()), recorded)
+
+    def test_a_column_acts_like_set(self) -> None:
+        key, scenario = "cluster.network.upload", {**TIMED, "cluster": {"step_time": "1 ms", "message_size": "1 MB"}}
+        seconds = consim.run(scenario, set={key: "1 MB/s"}).simulated_seconds / 3
+        found = consim.calibrate(scenario, {key: ["1 MB/s"], "step_seconds": [seconds]})
+        self.assertLess(found.measurements.difference.abs().max(), 1e-9)  # the same simulation, up to rounding
 
     def test_columns_of_any_type_are_read(self) -> None:
         table = pandas.DataFrame({"optimizer.foreach": [True, False], "step_seconds": [1.125, 2.375]})
