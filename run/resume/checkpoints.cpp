@@ -21,6 +21,7 @@
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/control_references.h"
 #include "scenarios/loading/load.h"
+#include "sim/cluster/client_speeds.h"
 #include "sim/record/checkpoint_file.h"
 #include "sim/results/reader.h"
 #include "sim/results/schema.h"
@@ -93,6 +94,12 @@ std::string files_fingerprint(const Assembly& parts, std::size_t phases,
     hash.add(cable.bandwidth.bytes_per_second);
     if (cable.back.bytes_per_second > 0) hash.add(cable.back.bytes_per_second);
     hash.add(static_cast<std::uint64_t>(cable.latency.count()));
+  }
+  if (const auto& speeds = parts.machine.cluster.speeds) {
+    for (const auto* times : {&speeds->step_time, &speeds->latency})
+      for (const base::Duration time : *times) hash.add(static_cast<std::uint64_t>(time.count()));
+    for (const auto* rates : {&speeds->download, &speeds->upload})
+      for (const base::Bandwidth rate : *rates) hash.add(rate.bytes_per_second);
   }
   if (!learner.empty()) hash.add(std::uint64_t{std::strtoull(learner.c_str(), nullptr, 16)});
   return fmt::format("{:016x}", hash.value());

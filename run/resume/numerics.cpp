@@ -288,8 +288,13 @@ std::string numerics(const Assembly& parts) {
 std::string difference(std::string_view before, std::string_view now) {
   const std::int64_t old = NumericsText(before).version(), version = NumericsText(now).version();
   if (version == old) return "may round differently";
-  return fmt::format("computes different results: its numerics version is {}, not {} ({})", version,
-                     old, kListOfChanges);
+  const bool keeps_messages = old < 16 && version >= 16;  // see Engine::is_legacy_
+  return fmt::format(
+      "computes different results: its numerics version is {}, not {} ({}){}", version, old,
+      kListOfChanges,
+      keeps_messages
+          ? ". This run's messages still leave at once; start it over for the corrected times"
+          : "");
 }
 
 std::string calculations_of(const results::RootAttributes& attributes) {

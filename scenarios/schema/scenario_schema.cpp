@@ -345,7 +345,8 @@ Format<NetworkConfig> network() {
                    "concurrent messages share the bandwidth of the fabric's links, which models "
                    "congestion"})
       .add(&NetworkConfig::overhead, duration(Zero::kAllowed),
-           {.name = "overhead", .doc = "CPU time that the sender spends on each message"})
+           {.name = "overhead",
+            .doc = "CPU time that the sender spends on each message, one message at a time"})
       .add(
           &NetworkConfig::host_bandwidth, optional(bandwidth(), "unlimited"),
           {.name = "host_bandwidth",
@@ -372,9 +373,10 @@ Format<NetworkConfig> network() {
             .former = {{"algorithm.collective"}, {"phase.*.algorithm.collective"}}})
       .add(&NetworkConfig::bucket, bytes(),
            {.name = "bucket",
-            .doc = "size of the gradient buckets whose all-reduce overlaps with the backward pass, "
-                   "25 MB in PyTorch DDP; 0: one all-reduce after the backward pass. Only for "
-                   "algorithms with `average = \"gradients\"`"})
+            .doc =
+                "size of the buckets that are sent during the backward pass, 25 MB in PyTorch DDP; "
+                "0: communication follows the backward pass. It applies to an all-reduce of "
+                "gradients, and to gossip right after the update, as in `dsgd`"})
       .add(&NetworkConfig::server_bandwidth, optional(bandwidth(), "no server"),
            {.name = "server_bandwidth",
             .doc = "bandwidth of a parameter server's link in each direction, which all nodes "

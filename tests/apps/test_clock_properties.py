@@ -85,8 +85,9 @@ class Case:
             {"latency": f"{2 * self.microseconds} us"},
             {"overhead": f"{self.overhead + 1000} us"},
             {"host_bandwidth": f"{3 * self.mbit} Mbit/s"},
-            {"loss": {"probability": 0.02, "timeout": "10 ms"}},
         ]
+        if self.algorithm != "ad_psgd":  # it rejects delayed messages
+            networks.append({"loss": {"probability": 0.02, "timeout": "10 ms"}})
         if self.fabric["sharing"] != "none":
             networks += [{"sharing": "flows", "upload": f"{0.8 * self.mbit} Mbit/s"}, {"sharing": "flows", "window": "100 kB"}]
         straggler = {"stragglers": {"kind": "slowdown", "fraction": 1 / NODES, "factor": 1.3}}
@@ -122,10 +123,12 @@ class CommonAlgorithms(program.ProgramTest):
             self.assert_ratio(case, in_region, on_switch, 0.999, 1.001)
 
     def test_a_slower_link_or_an_added_cost_saves_no_time(self):
-        # A delay can change the order in which messages get a shared link, and so save a little.
+        # Without contention, a run is a max-plus recursion, which is monotone. Otherwise a delay can change the order on a port, or
+        # let a node compute while another one uses the link that they share.
         for case in self.cases():
+            least = {"none": 0.999, "nic": 0.98, "flows": 0.95}[case.fabric["sharing"]]
             for network, cluster in case.random.sample(case.costs(), 3):
-                self.assert_ratio(case, case.seconds(case.fabric | network, **cluster), case.plain, 0.98, float("inf"))
+                self.assert_ratio(case, case.seconds(case.fabric | network, **cluster), case.plain, least, float("inf"))
 
 
 class OtherAlgorithms(CommonAlgorithms):

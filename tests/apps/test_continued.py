@@ -21,8 +21,9 @@ class Continued(program.ProgramTest):
                 done = self.run_ok("run", stored / f"{name}.toml", "-o", stored / f"{name}.h5", "--resume", "--json")
                 self.assertEqual(json.loads(done.stdout)["trajectory_hash"], reached)
                 self.assertIn("is from consim 0.1.0 (ddd03a7", done.stderr)
-                # It began in another way then.
-                what = "computes different results" if name == "momentum_tracking" else "may round differently"
+                # Synchronous gossip continues with the times that it began with, which a new run wouldn't have.
+                is_unchanged = name in ("ad_psgd", "swift", "gossip_learning", "allreduce", "diloco")
+                what = "may round differently" if is_unchanged else "start it over for the corrected times"
                 self.assertIn(what, done.stderr)
                 with program.h5py.File(stored / f"{name}.h5") as file:
                     self.assertIn(b"from step", file.attrs["continued_by"])
@@ -37,7 +38,7 @@ class Continued(program.ProgramTest):
         for name, reached in (hashes | corrected).items():
             with self.subTest(name):
                 done = self.run_ok("run", stored / f"{name}.toml", "-o", stored / f"{name}.h5", "--resume", "--json")
-                self.assertEqual("numerics version is 13" in done.stderr, name in corrected)
+                self.assertEqual("computes different results" in done.stderr, name in corrected or "welcome" in name)
                 self.assertNotIn("starts over", done.stderr)
                 self.assertEqual(json.loads(done.stdout)["trajectory_hash"], reached)
 
