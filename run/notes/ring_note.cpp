@@ -34,7 +34,8 @@ void count_averages(const Assembly& parts, std::size_t index, AverageCounts& cou
   const PhaseParts& phase = parts.phases[index];
   sim::Variables variables;
   const auto rule = scenarios::make_rule(phase.algorithm, variables);
-  if (!may_all_reduce(phase) || !std::holds_alternative<sim::ByWeights>(rule->mixing())) return;
+  if (!may_all_reduce(phase) || rule->leaves_out()) return;
+  const bool by_weights = std::holds_alternative<sim::ByWeights>(rule->mixing());
   sim::MessageSizes sizes = message_sizes(parts, variables);
   sizes.plain = parts.machine.cluster.message_size;
   const std::int64_t steps = parts.end_of(index) - phase.start, periods = steps / rule->period();
@@ -46,7 +47,8 @@ void count_averages(const Assembly& parts, std::size_t index, AverageCounts& cou
       {{}, steps - periods - (has_first && !first_is_periodic)}};
   for (const auto& [kind, count] : kinds)
     for (const sim::Exchange& exchange : rule->exchanges(kind))
-      if (count > 0 && (exchange.exact || phase.target == 0))
+      if (count > 0 &&
+          (exchange.exact ? by_weights || kind.first : by_weights && phase.target == 0))
         counts[{sizes.of(exchange.variables, exchange.slice.count),
                 (exchange.variables & variables.early()) == exchange.variables, exchange.delay}] +=
             count;
