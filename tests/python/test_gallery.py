@@ -165,7 +165,7 @@ class Gallery(unittest.TestCase):
     def test_three_regions(self) -> None:
         near, far, local = self.run_script("three_regions")["final"].values()
         self.assertEqual(far.test_accuracy, near.test_accuracy)
-        self.assertGreater(far.simulated_time, max(10 * near.simulated_time, 5 * local.simulated_time))
+        self.assertGreater(far.simulated_time, max(20 * near.simulated_time, 5 * local.simulated_time))
         self.assertAlmostEqual(local.test_accuracy, far.test_accuracy, delta=0.02)
 
     def test_churn(self) -> None:
