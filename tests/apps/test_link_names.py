@@ -49,7 +49,8 @@ class Names(test_explain.Runs):
 
     def test_a_name_means_the_same_link_with_more_nodes(self) -> None:
         cases = [(fabric(keys), name, 8) for keys, name in FABRICS.items()]
-        cases += [(fabric('dgx1",ports=1'), "switch 5 – spine 0", 16), (NETWORK + "servers.gpus=2", "gpu 3 – host 1", 8)]
+        cases.append((fabric('dgx1",ports=1'), "switch 5 – spine 0", 16))
+        cases.append((NETWORK + "servers.gpus=2", "gpu 3 – host 1", 8))
         for key, name, nodes in cases:
             for count in (nodes, nodes + 8):
                 with self.subTest(name=name, nodes=count):
@@ -61,7 +62,7 @@ class Names(test_explain.Runs):
                 links = self.links(key, nodes=4)
                 times = []
                 for spell in (lambda link: link["link"], lambda link: f"{link['other']} – {link['one']}"):
-                    changes = [f'{{link={json.dumps(spell(link))},bandwidth="{link["link"] + 1} MB/s"}}' for link in links]
+                    changes = [f'{{link={json.dumps(spell(k))},bandwidth="{k["link"] + 1} MB/s"}}' for k in links]
                     times.append(self.links(key, f"{NETWORK}links=[{','.join(changes)}]", nodes=4))
                 self.assertEqual(times[0], times[1])
 

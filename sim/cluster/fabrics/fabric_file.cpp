@@ -139,7 +139,7 @@ LinkValues link_values(const LinkColumn& column, FileGraph& survey, FabricFile& 
   // A synonym may mean something else, like the capacities of a flow problem. It then stays unread.
   if (lowercase_name(header) == column.synonym && !is_readable(column, header, fabric.path)) {
     fabric.notes.push_back(fmt::format(
-        R"("{}" isn't read as the {}, for which it needs a unit in its values or its name, as in {})",
+        R"("{}" isn't read as the {}, for which it needs a unit in its values or name, as in {})",
         header, column.name, with_unit(column, header)));
     return {};
   }
