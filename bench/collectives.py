@@ -109,7 +109,11 @@ def nccl_table(rows: pandas.DataFrame) -> list[str]:
 
 def gossip_line(label: str, rows: pandas.DataFrame) -> str:
     pairs = rows.dropna()
-    ratios = rows.send / rows.sendrecv_seconds, pairs.allreduce / pairs.allreduce_seconds, pairs.simulated / pairs.measured
+    ratios = (
+        rows.send / rows.sendrecv_seconds,
+        pairs.allreduce / pairs.allreduce_seconds,
+        pairs.simulated / pairs.measured,
+    )
     cells = [f"{100 * (one - 1).abs().median():.0f} %" if len(one) else "" for one in ratios]
     clear = pairs[~pairs.measured.between(1 / 1.2, 1.2)]
     winners = f"{((clear.measured > 1) == (clear.simulated > 1)).sum()} of {len(clear)}" if len(clear) else ""

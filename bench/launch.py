@@ -52,6 +52,8 @@ def simulated_times() -> None:
         for cluster in ({"step_time": "10 ms"}, {}):
             scenario = {"topology": {"nodes": 4}, "cluster": cluster}
             keys = {"topology.family": "ring", "algorithm": algorithm, "run.steps": 6}
+            if method == "ddp":
+                keys["cluster.network.collective"] = "gloo"
             loss = torch.nn.functional.cross_entropy
             built_in = consim.run(scenario, set=keys, model=model, loss=loss, train=data, test=data)
             script = consim.launch(launched.train, scenario, args=(method, "resnet20", 1))

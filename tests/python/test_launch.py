@@ -31,20 +31,22 @@ def host_delay():
 @launches
 class Communication(unittest.TestCase):
     def test_each_collective_has_its_values_time_and_traffic(self):
-        def body(rank):
+        def body(rank, backend):
+            group = dist.new_group(backend=backend)
+
             def blocks():
                 return [torch.full([1000], 10.0 * rank + k) for k in range(4)]
 
             calls = {
-                "all_reduce": lambda x: dist.all_reduce(x[0]),
-                "reduce": lambda x: dist.reduce(x[0], 1, dist.ReduceOp.MAX),
-                "broadcast": lambda x: dist.broadcast(x[0], 2),
-                "all_gather": lambda x: dist.all_gather(x, blocks()[0]),
-                "gather": lambda x: dist.gather(blocks()[2], x if rank == 1 else None, 1),
-                "scatter": lambda x: dist.scatter(x[0], blocks() if rank == 3 else None, 3),
-                "reduce_scatter": lambda x: dist.reduce_scatter(x[0], blocks(), dist.ReduceOp.AVG),
-                "all_to_all": lambda x: dist.all_to_all(x, blocks()),
-                "barrier": lambda x: dist.barrier(),
+                "all_reduce": lambda x: dist.all_reduce(x[0], group=group),
+                "reduce": lambda x: dist.reduce(x[0], 1, dist.ReduceOp.MAX, group=group),
+                "broadcast": lambda x: dist.broadcast(x[0], 2, group=group),
+                "all_gather": lambda x: dist.all_gather(x, blocks()[0], group=group),
+                "gather": lambda x: dist.gather(blocks()[2], x if rank == 1 else None, 1, group=group),
+                "scatter": lambda x: dist.scatter(x[0], blocks() if rank == 3 else None, 3, group=group),
+                "reduce_scatter": lambda x: dist.reduce_scatter(x[0], blocks(), dist.ReduceOp.AVG, group=group),
+                "all_to_all": lambda x: dist.all_to_all(x, blocks(), group=group),
+                "barrier": lambda x: dist.barrier(group=group),
             }
             found = {}
             for name, call in calls.items():
@@ -65,13 +67,21 @@ class Communication(unittest.TestCase):
             "all_to_all": ([1, 11, 21, 31], 3 * MESSAGE),
             "barrier": ([10, 11, 12, 13], 2 * LATENCY),
         }
-        for sharing in ("nic", "flows"):
-            result = launch(body, cluster__network__sharing=sharing)
+        # gloo's receivers first say that they are ready, and its rings have two segments in flight.
+        ring = 3 * (2 * LATENCY + 500 / BANDWIDTH) + 500 / BANDWIDTH
+        with_gloo = {name: seconds + LATENCY for name, (_, seconds) in expected.items()}
+        with_gloo.update(all_reduce=2 * ring, reduce=ring + 2 * LATENCY + 3000 / BANDWIDTH, barrier=4 * LATENCY)
+        with_gloo.update(all_gather=star + LATENCY, all_to_all=star + LATENCY, reduce_scatter=2 * (star + LATENCY))
+        for backend, sharing in (("mpi", "nic"), ("mpi", "flows"), ("gloo", "nic"), ("gloo", "flows")):
+            result = launch(lambda rank, backend=backend: body(rank, backend), cluster__network__sharing=sharing)
             for name, (values, seconds) in result.summary["return_values"][1].items():
-                with self.subTest(name, sharing=sharing):
+                with self.subTest(name, backend=backend, sharing=sharing):
                     self.assertEqual(values, expected[name][0])
-                    self.assertAlmostEqual(seconds, expected[name][1], delta=TICKS)
-            self.assertEqual(result.table("nodes").bytes_sent.sum(), 4000 * (6 + 3.75 + 3 * 3 + 3 * 12))
+                    self.assertAlmostEqual(
+                        seconds, with_gloo[name] if backend == "gloo" else expected[name][1], delta=TICKS
+                    )
+            blocks = 6 + 3.75 + 3 * 3 + 3 * 12 + 12 * (backend == "gloo")  # its reduce-scatter is an all-reduce
+            self.assertEqual(result.table("nodes").bytes_sent.sum(), 4000 * blocks)
 
     def test_objects_uneven_splits_and_unusual_tensors(self):
         def body(rank):
@@ -94,7 +104,7 @@ class Communication(unittest.TestCase):
             time.sleep(MESSAGE)
             return float(future.wait()[0]), time.perf_counter()
 
-        assert_allclose(returned(body), [(value, 2 * MESSAGE) for value in (2, 2, 6, 6)], atol=TICKS)
+        assert_allclose(returned(body), [(value, 2 * (MESSAGE + LATENCY)) for value in (2, 2, 6, 6)], atol=TICKS)
 
     def test_background_communication_does_not_delay_ddp(self):
         def body(rank):
@@ -105,7 +115,7 @@ class Communication(unittest.TestCase):
             future.wait()
             return time.perf_counter() - start
 
-        assert_allclose(returned(body, nodes=2), 1 + 2 * LATENCY, atol=TICKS)
+        assert_allclose(returned(body, nodes=2), 1 + 4 * LATENCY, atol=TICKS)
 
     def test_a_collective_reads_the_output_of_a_pending_one(self):
         def body(rank):
@@ -175,6 +185,7 @@ class Training(unittest.TestCase):
             keys = {"algorithm.kind": kind, "workload.batch_size": 8, "optimizer.learning_rate": 0.1}
             if kind == "allreduce":
                 keys.update({"algorithm.average": "gradients", "cluster.network.bucket": "4096 B"})
+                keys["cluster.network.collective"] = "gloo"
             expected = consim.run(scenario, set=keys, train=[TensorDataset(*one) for one in shards], **task).steps
             found = launch(script).steps
             for column in ("train_loss", "consensus_distance", "parameter_norm"):  # to float32's rounding

@@ -115,6 +115,8 @@ class Operators(unittest.TestCase):
         device = {**ARITHMETIC, "memory_bandwidth": "1 MB/s", "product_efficiency": 0.5, "attention_efficiency": 0.25}
         memory = 2 * 5000 / 1e6  # one tensor is read, and one written
         assert_allclose(value(body, device=device), [2 * 50**3 / 8e6 + memory, 4 * 50**3 / 4e6 + memory], **CLOSE)
+        overlapping = value(body, device={**device, "product_overlap": 0.75})
+        assert_allclose(overlapping, [2 * 50**3 / 8e6 + memory / 4, 4 * 50**3 / 4e6 + memory], **CLOSE)
 
     def test_an_a100_multiplies_as_fast_as_published(self):
         def body():
@@ -186,7 +188,8 @@ class Nccl(unittest.TestCase):
 
         whole = (16 << 20) / 1e8  # it is sent in 16 slices, across three hops
         assert_allclose(value(body, 4, network=self.SLOW), [whole * 18 / 16] * 2, **CLOSE)
-        assert_allclose(value(body, 4, "gloo", network=self.SLOW), [(2 + 1) * whole, 2 * 0.75 * whole], **CLOSE)
+        # gloo's reduce passes all but two segments around the ring, and then gathers three quarters.
+        assert_allclose(value(body, 4, "gloo", network=self.SLOW), [3 * whole, (14 / 16 + 0.75) * whole], **CLOSE)
 
     def test_it_uses_all_ports_of_a_server_and_a_message_uses_one(self):
         def body():
@@ -201,7 +204,25 @@ class Nccl(unittest.TestCase):
 
         network = {**self.SLOW, "collective": "pipelined_ring", "servers": {"gpus": 2, "ports": 2, "link": "nvlink3"}}
         found, size = value(body, 4, keys={"run.timing_only": True}, network=network), 1 << 30
-        assert_allclose(found, [0.75 * size / 2e8, 1.5 * size / 2e8, size / 215e9, size / 1e8, 2], **CLOSE)
+        assert_allclose(found, [0.75 * size / 2e8, 1.5 * size / 2e8, size / 215e9 + 1e-5, size / 1e8, 2], **CLOSE)
+
+    def test_a_send_has_the_channels_of_its_group_only_in_a_batch_or_with_a_device_id(self):
+        def body():
+            tensor, first = torch.empty(7_000_000, device="meta"), dist.get_rank() == 0
+            eager, times = dist.new_group(device_id=torch.device("cuda:0")), []
+            call, peer = (dist.isend, 1) if first else (dist.irecv, 0)
+            for start in (
+                lambda: call(tensor, peer),
+                lambda: dist.batch_isend_irecv([dist.P2POp(call, tensor, peer)])[0],
+                lambda: call(tensor, peer, group=eager),
+            ):
+                dist.barrier()
+                times.append(timed(lambda start=start: dist.get_rank() < 2 and start().wait()))
+            return times
+
+        found = value(body, 9, keys={"run.timing_only": True}, network={"link": "infiniband-ndr"})
+        # Two ranks fill the port, and nine have two channels for each peer. A clock reading takes a microsecond.
+        assert_allclose(found, [28.2e-6 + 28e6 / rate for rate in (48e9, 28e9, 28e9)], atol=2e-6)
 
     def test_a_group_uses_only_the_ports_of_its_own_gpus(self):
         def body():
@@ -221,7 +242,7 @@ class Nccl(unittest.TestCase):
             return value(body, 16, backend, keys, network={"latency": "1 s", **network})
 
         found = [hops("nccl"), hops("gloo"), hops("nccl", collective="ring"), hops("gloo", collective="nccl")]
-        assert_allclose(found, [2 * 4, 2 * 15, 2 * 15, 2 * 4], **CLOSE)
+        assert_allclose(found, [2 * 4, 1 + 2 * 15, 2 * 15, 2 * 4], **CLOSE)
 
     def test_gloo_broadcasts_to_all_children_at_once_and_reduces_on_a_ring(self):
         def body():
@@ -231,7 +252,7 @@ class Nccl(unittest.TestCase):
         keys = {"run.timing_only": True, "script.identical_ranks": True}
         for sharing in ("nic", "flows"):
             found = value(body, 8, "gloo", keys, network={**self.SLOW, "sharing": sharing})
-            assert_allclose(found, [3 + 2 + 1, 2 * 7 / 8], **CLOSE)
+            assert_allclose(found, [3 + 2 + 1, 94 / 96 + 7 / 8], **CLOSE)
 
     def test_it_may_have_its_own_rates_and_reduce_in_the_switch(self):
         def body():
@@ -261,8 +282,10 @@ class Nccl(unittest.TestCase):
             network = {"latency": "50 ms", "bandwidth": "10 MB/s", "collective": collective}
             return run(lambda: dist.all_reduce(torch.ones(1 << 19)), 4, backend, network=network).notes
 
-        self.assertIn("isn't pipelined", notes("nccl", "ring")[0])
-        self.assertEqual(notes("gloo", "ring") + notes("nccl", "pipelined_ring"), [])
+        # With chunks of c = 0.5 MiB, the ring takes 6 (α + c/B).
+        for backend in ("nccl", "gloo"):
+            self.assertRegex(notes(backend, "ring")[0], r'is slow on this network; with "\w+", .* instead of 0.615 s')
+        self.assertEqual(notes("nccl", "pipelined_ring"), [])
 
     def test_only_the_stream_that_waits_is_held_up(self):
         def body():

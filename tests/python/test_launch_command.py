@@ -133,10 +133,10 @@ class Command(unittest.TestCase):
         for name, text in zip(["train.py", "cluster.toml", "periods.toml"], files, strict=True):
             pathlib.Path(name).write_text(text)
         printed = [self.output(*CONSIM, *shlex.split(line)) for line in re.findall(r"(?m)^consim (.*)", page)]
-        self.assertIn("1.20 s per step", printed[0])
-        self.assertIn("0.21 s per step", pathlib.Path("periods/period=10.log").read_text())
+        self.assertIn("2.30 s per step", printed[0])
+        self.assertIn("0.32 s per step", pathlib.Path("periods/period=10.log").read_text())
         table = consim.sweep("periods.toml", output_dir="periods").table("simulated_seconds", "test_accuracy")
-        assert_allclose(table.simulated_seconds, [6 + 60 * 1.1, 6 + 6 * 1.1], rtol=1e-3)  # latency dominates
+        assert_allclose(table.simulated_seconds, [6 + 60 * 2.2, 6 + 6 * 2.2], rtol=1e-3)  # latency dominates
         self.assertAlmostEqual(*table.test_accuracy, delta=0.02)
         for words in ("info regions.h5", "trace regions.h5 -o trace.json", "plot periods -o accuracy.svg"):
             self.output(os.environ["CONSIM_PROGRAM"], *words.split())

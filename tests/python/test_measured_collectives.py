@@ -3,6 +3,7 @@
 import importlib
 import pathlib
 import sys
+import tomllib
 import unittest
 import warnings
 from unittest import mock
@@ -68,12 +69,30 @@ class Measured(unittest.TestCase):
         self.assertIn(f"a median error of {percent.median():.0f} %, and {percent.iloc[-1]:.0f} % at 5 ms", PAGE)
         self.assertIn(f"error was {percent.iloc[-1]:.0f} %", notes(4, collective="nccl", latency="6 ms"))
 
+    def test_gossip_against_all_reduce(self):
+        rows = self.bench.gossip(self.bench.read("nccl-sendrecv.csv"))
+        self.assertIn("\n".join(self.bench.gossip_table(rows)), PAGE)
+        between = rows[rows.servers > 1]
+        for ratio in (between.send / between.sendrecv_seconds, between.simulated / between.measured):
+            self.assertLess((ratio - 1).abs().median(), 0.2)
+        clear = rows[(rows.measured > 1.2) | (rows.measured < 1 / 1.2)]
+        self.assertGreaterEqual(((clear.measured > 1) == (clear.simulated > 1)).mean(), 0.9)
+
+    def test_gloo(self):
+        rows = self.bench.gloo(self.bench.read("gloo.csv"))
+        self.assertLess(errors(rows).median(), 0.2)
+        self.assertIn("\n".join(self.bench.gloo_table(rows)), PAGE)
+
     def test_hivemind(self):
         rows = self.bench.hivemind(self.bench.read("hivemind.csv"))
         self.assertLess(errors(rows).median(), 0.2)
         self.assertIn("\n".join(self.bench.hivemind_table(rows)), PAGE)
         nearest = errors(rows[rows.peers == 8]).median()
         self.assertIn(f"error was {100 * nearest:.0f} %", notes(9, collective="butterfly", overhead="1 ms"))
-        free = {"cluster.network.overhead": "0 s", "cluster.network.host_bandwidth": "1000 TB/s"}
+        pings = tomllib.loads((self.bench.FOLDER / "hivemind.toml").read_text())["cluster"]["network"]["fabric"][
+            "latency"
+        ]
+        free = {"cluster.network.fabric.latency": [[ping - 3200 for ping in row] for row in pings]}
+        free["cluster.network.host_bandwidth"] = "1000 TB/s"
         factor = f"up to {1 / self.bench.hivemind(rows, **free).ratio.min():.0f} times faster"
         self.assertTrue(factor in PAGE and factor in notes(4, collective="butterfly"), factor)

@@ -63,7 +63,9 @@ class SimulatedGroup(c10d.ProcessGroup):
         factor = self._member.proxy.factor(tensors, self._own.note)
         if not self._is_nccl:
             return Timing(factor, is_gloo="gloo" in self._backend)
-        return Timing(factor, True, streams.lead(), tuple(after), nccl_ranks=0 if is_collective else self.ranks_of_send())
+        return Timing(
+            factor, True, streams.lead(), tuple(after), nccl_ranks=0 if is_collective else self.ranks_of_send()
+        )
 
     def _post(self, operation: str, inputs: Tensors, outputs: Tensors, opts: Any, value: Tensors = ()) -> Work:
         root = getattr(opts, "rootRank", 0)
