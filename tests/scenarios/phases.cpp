@@ -228,8 +228,8 @@ BOOST_AUTO_TEST_CASE(warnings_name_the_topology_that_they_are_of) {
       "column sums differ from 1 by up to 0.75 (node 0): gossip doesn't preserve the average";
   BOOST_TEST(note_of("") == "");
   BOOST_TEST(note_of("[[phase]]\nuntil = 0.5\n[[phase]]\n" + star) == "phase.1.topology: " + text);
-  BOOST_TEST(note_of("[[phase]]\n" + star + "[algorithm]\nkind = 'allreduce'") ==
-             kReplacedTopology);
+  const std::string all_reduce = "[algorithm]\nkind = 'allreduce'\n[cluster]\nstep_time = '1 s'";
+  BOOST_TEST(note_of("[[phase]]\n" + star + all_reduce) == kReplacedTopology);
 }
 
 // Sums are checked in each round; connected are the rounds of a period together.
