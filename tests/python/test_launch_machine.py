@@ -62,7 +62,7 @@ class Machine(unittest.TestCase):
 
         dtype, seconds = returned(body, nodes=2)[1]
         self.assertEqual(dtype, torch.float16)
-        self.assertAlmostEqual(seconds, LATENCY + 2000 / BANDWIDTH, delta=2e-6)  # a reading takes a microsecond
+        self.assertAlmostEqual(seconds, 2 * LATENCY + 2000 / BANDWIDTH, delta=2e-6)  # a reading takes a microsecond
 
     def test_a_device_is_selected_for_a_block_and_returned_tensors_may_share_memory(self):
         def body(rank):
