@@ -145,6 +145,14 @@ def make_model(row: Row) -> Model:
     return model.to_empty(device="cuda")
 
 
+def update_metrics(logits: Tensor, targets: Tensor) -> None:
+    """llm-foundry computes the cross-entropy of each micro-batch twice more, for its two training metrics."""
+    with torch.no_grad(), torch.autocast("cuda", torch.bfloat16):  # type: ignore[attr-defined]
+        # It does so after the backward pass. Here, chunks keep the metrics below that pass's peak memory.
+        for chunk in 2 * list(zip(logits.chunk(4), targets.chunk(4))):
+            F.cross_entropy(*chunk)
+
+
 def train(row: Row) -> float:
     """Returns the seconds of a step, after one that has created the optimizer's state."""
     dist.init_process_group("nccl")
@@ -164,6 +172,8 @@ def train(row: Row) -> float:
         for _ in range(passes):
             logits = model(tokens, angles).flatten(0, 1)
             loss = F.cross_entropy(logits.float() if row["family"] == "llama" else logits, tokens.flatten())
+            if row["kernels"] == "fused_loss":
+                update_metrics(logits, tokens.flatten())
             del logits
             loss.backward()
         for group in groups if row["parallel"] != "none" else []:

@@ -121,8 +121,8 @@ BOOST_AUTO_TEST_CASE(a_wrong_profile_file_is_reported_after_the_scenarios_own_pr
                  ":4:1: speed: unknown key; expected one of description, peak_fp32, "
                  "memory_bandwidth, flop_efficiency, "
                  "memory_efficiency, peak_tf32, peak_half, matrix_efficiency, "
-                 "product_efficiency, attention_efficiency, host_bandwidth, kernel_time, "
-                 "call_time, memory, compute_capability, sources\n" +
+                 "product_efficiency, product_overlap, attention_efficiency, host_bandwidth, "
+                 "kernel_time, call_time, memory, compute_capability, sources\n" +
                  d +
                  ":5:15: kernel_time: found \"-1 us\"; expected a number and a unit (ns, us, "
                  "ms, s, min or h), such "

@@ -38,8 +38,12 @@ description::Fields<Device> Device::keys() {
            {.name = "matrix_efficiency",
             .doc = "fraction of `peak_tf32` and `peak_half` that kernels reach"})
       .add(&Device::product_efficiency, optional(fraction, "`matrix_efficiency` applies"),
-           {.name = "product_efficiency",
-            .doc = "the same for matrix products, whose memory time is then added"})
+           {.name = "product_efficiency", .doc = "the same for matrix products"})
+      .add(&Device::product_overlap,
+           optional(number({.least = 0, .most = 1}), "0 with `product_efficiency`, otherwise 1"),
+           {.name = "product_overlap",
+            .doc = "overlap of a product's arithmetic and memory time on tensor cores: with 0 they "
+                   "add up, and with 1 only the longer one counts"})
       .add(&Device::attention_efficiency, optional(fraction, "`matrix_efficiency` applies"),
            {.name = "attention_efficiency",
             .doc = "the same for fused attention, whose memory time is then added"})
@@ -112,7 +116,11 @@ OperatorTime operator_time(const Device& device, const OperatorWork& work) {
       {arithmetic, Limit::kFlops},
       {memory, Limit::kMemory}};
   OperatorTime time = *std::ranges::max_element(limits, {}, &OperatorTime::seconds);
-  if (own) time.seconds = std::max(time.seconds, arithmetic + memory);
+  double overlap = own ? 0 : 1;
+  if (peak && work.matrix_kernel == MatrixKernel::kProduct)
+    overlap = device.product_overlap.value_or(overlap);
+  time.seconds = std::max(
+      time.seconds, std::max(arithmetic, memory) + (1 - overlap) * std::min(arithmetic, memory));
   if (work.mode.is_compiled && !work.multiplies_matrices) time.seconds *= kLeftByCompiler;
   return time;
 }
@@ -218,13 +226,16 @@ Fields<NcclTransport> NcclTransport::keys() {
       .add(&NcclTransport::overhead, duration(Zero::kAllowed),
            {.name = "overhead",
             .doc = "between servers: time that the hosts need for each step of a collective with "
-                   "the protocol LL"})
+                   "the protocol LL, and for each send"})
       .add(&NcclTransport::ll128, flag(),
            {.name = "ll128", .doc = "between servers: whether NCCL may use the protocol LL128"})
-      .add(
-          &NcclTransport::all_to_all_efficiency, number({.least = 0.01, .most = 1}),
-          {.name = "all_to_all_efficiency",
-           .doc = "between servers: fraction of the bandwidth that a script's all-to-all reaches"});
+      .add(&NcclTransport::all_to_all_efficiency, number({.least = 0.01, .most = 1}),
+           {.name = "all_to_all_efficiency",
+            .doc = "between servers: fraction of the bandwidth that a script's all-to-all reaches"})
+      .add(&NcclTransport::channels_per_peer, optional(integer<int>(1, 64), "NCCL's own choice"),
+           {.name = "channels_per_peer",
+            .doc = "between servers: number of channels of a send, as set by "
+                   "`NCCL_NCHANNELS_PER_NET_PEER`"});
   return fields;
 }
 

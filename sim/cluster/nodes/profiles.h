@@ -36,7 +36,8 @@ namespace consim::sim {
 //
 // Matrix operators run on tensor cores if their tensors have 16 bits or TF32 is allowed, and then
 // reach `matrix_efficiency` of that peak. If the profile has an efficiency for products or for
-// attention, these kernels take the sum of their arithmetic and memory time instead of the maximum.
+// attention, these kernels take the sum of their arithmetic time a and memory time m instead of the
+// maximum. With `product_overlap` = v, a product on tensor cores takes a + m − v·min(a, m).
 //
 // `Device::precision` converts float32 operators. In mixed precision, all of them except the
 // optimizer's also move half as many bytes, unless the program has its own autocast.
@@ -69,6 +70,7 @@ struct Device {
   /// Efficiencies of two kinds of MatrixKernel; empty: `matrix_efficiency` applies.
   std::optional<double> product_efficiency = {}, attention_efficiency = {};
   base::Bandwidth host_bandwidth{12e9};
+  std::optional<double> product_overlap = {};  ///< v; empty: 0 with `product_efficiency`, else 1
   bool operator==(const Device&) const = default;
 
   /// Whether the device supports the precision.
@@ -129,6 +131,7 @@ struct NcclTransport {
   base::Duration overhead{5'000};  ///< of the hosts, per step of a collective
   bool ll128 = true;               ///< whether NCCL may use the protocol LL128
   double all_to_all_efficiency = 1;
+  std::optional<int> channels_per_peer = {};  ///< of sends (nccl_sends.h); empty: NCCL's default
   bool operator==(const NcclTransport&) const = default;
   static description::Fields<NcclTransport> keys();
 };

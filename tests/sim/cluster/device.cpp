@@ -100,6 +100,36 @@ BOOST_AUTO_TEST_CASE(mixed_precision_multiplies_faster_and_moves_half_as_much) {
   BOOST_TEST(!mixed.supports(Precision::kTf32));
 }
 
+// On tensor cores, the products have 1 ms of arithmetic and 2 ms of memory time, or the reverse.
+// The tolerance is for the rounding of a few doubles.
+BOOST_AUTO_TEST_CASE(the_overlap_hides_a_part_of_the_shorter_of_a_products_times,
+                     *boost::unit_test::tolerance(1e-12)) {
+  Device gpu = device();
+  gpu.peak_half = {10e12};
+  gpu.matrix_efficiency = 1;
+  const OperatorWork narrow{.flops = 1e10,
+                            .bytes = 1.2e9,
+                            .multiplies_matrices = true,
+                            .matrix_kernel = MatrixKernel::kProduct,
+                            .mode = {.precision = Precision::kMixed}};
+  OperatorWork wide = narrow, convolution = narrow, float32 = narrow;
+  wide.flops *= 2;
+  wide.bytes /= 2;
+  convolution.matrix_kernel = MatrixKernel::kOther;
+  float32.mode = {};
+  const auto time = [&](const OperatorWork& work) { return operator_time(gpu, work).seconds; };
+  BOOST_TEST(time(narrow) == 2e-3);
+  gpu.product_efficiency = 1;
+  BOOST_TEST(time(narrow) == 3e-3);
+  gpu.product_overlap = 0.75;
+  BOOST_TEST(time(narrow) == 2.25e-3);
+  BOOST_TEST(time(wide) == 2.25e-3);
+  gpu.product_efficiency.reset();
+  BOOST_TEST(time(narrow) == 2.25e-3);
+  BOOST_TEST(time(convolution) == 2e-3);
+  BOOST_TEST(time(float32) == 2e-3);
+}
+
 BOOST_AUTO_TEST_CASE(no_work_takes_no_time) {
   BOOST_TEST(time_of({}) == 0);
   BOOST_TEST(time_of({Counts{}}) == 0);

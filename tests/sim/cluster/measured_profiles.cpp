@@ -91,6 +91,16 @@ BOOST_AUTO_TEST_CASE(large_products_run_at_the_measured_rates) {
   BOOST_TEST(deviation(product_tflops("b200-sxm-180gb", 4096, 4096, 4096), 1494.9) < 0.2);
 }
 
+// The tolerance is as above. The H100 sustains less in training than in these short benchmarks, so
+// its rate is compared with that of a wide product.
+BOOST_AUTO_TEST_CASE(narrow_products_run_at_the_measured_rates) {
+  const auto narrow = [](const std::string& gpu) { return product_tflops(gpu, 8192, 1024, 1024); };
+  BOOST_TEST(deviation(narrow("a100-sxm4-80gb"), 182.8) < 0.2);
+  BOOST_TEST(deviation(narrow("l40s-48gb"), 223.6) < 0.2);
+  const double wide = product_tflops("h100-sxm5-80gb", 8192, 8192, 8192);
+  BOOST_TEST(deviation(narrow("h100-sxm5-80gb") / wide, 665.9 / 713.2) < 0.2);
+}
+
 // The model ignores the number of heads, which changes the RTX 4090's rate by 12 %.
 BOOST_AUTO_TEST_CASE(attention_runs_at_the_rates_of_flash_attention_2) {
   BOOST_TEST(deviation(attention_tflops("rtx-4090", 8192), 163) < 0.12);
