@@ -63,12 +63,16 @@ bool has_corrected_clock(const Scenario& scenario, const Assembly& parts) {
   const auto gossips_in_rounds = [](const PhaseParts& phase) {
     return gossips(phase) && !sim::is_asynchronous(sim::rule_of(phase.algorithm.rule)->mixing());
   };
+  const auto is_refitted = [](const DeviceChoice& device) {
+    const auto* name = std::get_if<std::string>(&device);
+    return name != nullptr && (*name == "h100-sxm5-80gb" || *name == "h200-sxm5-141gb" ||
+                               *name == "l40s-48gb" || *name == "rtx-4090");
+  };
   const NetworkConfig& network = scenario.cluster.network;
   return std::ranges::any_of(parts.phases, gossips_in_rounds) || network.collective == kNccl ||
          network.collective == kBackend || network.collective == kFastest ||
          network.overhead.count() > 0 || network.host_bandwidth ||
-         (std::holds_alternative<NetworkWorkload>(scenario.workload) &&
-          !scenario.cluster.step_time);
+         (!scenario.cluster.step_time && std::ranges::any_of(scenario.cluster.device, is_refitted));
 }
 
 // Whether version 13 may have changed the run's simulated times.

@@ -185,7 +185,8 @@ double round_seconds(const Cluster& cluster, const topologies::MixingMatrix& w,
   if (cluster.fabric.is_store) return base::seconds(stored_time(lossless, messages));
   Breakdown unused;
   const base::Duration plain = IdleNetwork(lossless).run(messages, 1, unused);
-  return base::seconds(sends_with_nccl(cluster) ? with_nccl_costs(lossless, messages, plain) : plain);
+  return base::seconds(sends_with_nccl(cluster) ? with_nccl_costs(lossless, messages, plain)
+                                                : plain);
 }
 
 bool sends_with_nccl(const Cluster& cluster) {

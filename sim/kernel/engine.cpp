@@ -102,8 +102,9 @@ Engine::Outcome Engine::stopped() const {
 void Engine::prefetch(const Event& event) const {
   if (event.event_class != EventClass::kMessageReceived) network_.prefetch(event.target);
   if (event.event_class == EventClass::kPacketArrived) return;
-  rendezvous_.prefetch(event.target);
-  rendezvous_.prefetch(event.source);
+  const bool is_message = event.event_class == EventClass::kMessageReceived;
+  rendezvous_.prefetch(event.target, !is_message);
+  if (is_message) rendezvous_.prefetch(event.source, false);
   __builtin_prefetch(&nodes_[static_cast<std::size_t>(event.target)]);
   __builtin_prefetch(&nodes_[static_cast<std::size_t>(event.source)]);
   algorithm_.prefetch(event.target);
@@ -140,7 +141,7 @@ void Engine::handle(const Event& event) {
     case EventClass::kMessageReceived:
       return message_received(event);
     case EventClass::kSendsDone:
-      return deliver_deferred(event.target);
+      return rendezvous_.awaits(event.target) ? void() : deliver_deferred(event.target);
     case EventClass::kBucketReady:
       return bucket_ready(event);
     case EventClass::kCollectiveDone:

@@ -50,7 +50,7 @@
 // sends fewer than 2^63 bytes.
 //
 // Complexity: amortized O(1) per event, except for messages that flow through a fabric (flows.h).
-// Memory: about 112 bytes per node, plus the pending events.
+// Memory: about 240 bytes per node, plus the pending events.
 #pragma once
 
 #include <atomic>
@@ -296,7 +296,6 @@ class Engine {
   Rendezvous rendezvous_;
   Connections connections_;
   std::vector<Buckets> buckets_;  ///< by node; empty without Cluster::bucket
-  std::vector<Event> deferred_;   ///< scratch
   /// For each step from first_open_step_ on, the number of nodes that have ended it. In an
   /// asynchronous run, the number of local steps completed in the first open logical step.
   std::vector<std::int64_t> open_steps_;

@@ -324,17 +324,17 @@ void Engine::message_received(const Event& message) {
   if (!is_lost(message)) receiver.bytes_received += message.size().count;
   at(message.source).end_traffic(now_);
   if (!message.is_awaited) return deliver(message);
-  if (message.kind == EventKind::kBucket)
+  if (message.kind == EventKind::kBucket) {
     complete(message.target);
-  else if (rendezvous_.awaits(message.target))
-    rendezvous_.defer(message);
-  else
-    deliver(message);
+  } else {
+    deliver_deferred(message.target);  // it isn't the last one after all
+    rendezvous_.awaits(message.target) ? rendezvous_.defer(message) : deliver(message);
+  }
   complete(message.source);
 }
 
 inline void Engine::deliver(const Event& message) {
-  if (asynchronous_ && is_lost(message)) return;  // no node waits for it
+  if (time_exhausted_ || (asynchronous_ && is_lost(message))) return;  // no node waits for it
   algorithm_.on(
       message.target,
       MessageReceived{message.tag, message.size(), message.version, message.source, message.kind},
@@ -350,15 +350,8 @@ inline void Engine::complete(NodeId node) {
     deliver_deferred(node);
 }
 
-// The algorithm may respond with messages of its own, so the deferred ones are taken out first.
 void Engine::deliver_deferred(NodeId node) {
-  deferred_.clear();
-  rendezvous_.take_deferred(node, [&](const Event& message) { deferred_.push_back(message); });
-  for (const Event& message : deferred_)
-    if (rendezvous_.awaits(node) || time_exhausted_)
-      rendezvous_.defer(message);
-    else
-      deliver(message);
+  if (const Event* message = rendezvous_.take_deferred(node)) deliver(*message);
 }
 
 }  // namespace consim::sim

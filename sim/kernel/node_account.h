@@ -30,8 +30,8 @@ struct NodeTotals {
   std::uint32_t steps = 0;
 };
 
-struct NodeAccount {
-  base::Duration compute{};  ///< total over the finished steps
+struct alignas(64) NodeAccount {  // one cache line
+  base::Duration compute{};       ///< total over the finished steps
   base::Duration communication{};
   base::Time step_began{};
   base::Duration interrupted{};  ///< time spent offline in the current step

@@ -1,8 +1,8 @@
 // The rendezvous of synchronous messages (Send::is_synchronous), as in MPI, gloo and NCCL.
 //
 // A message starts only when its receiver has posted the receives of its round. And a node's round
-// is over only when its own messages have arrived too, so the messages that it receives are handed
-// to the algorithm no earlier than that. A node that is ahead thus takes no bandwidth from a round
+// is over only when its own messages have arrived too, so the last message that it receives is
+// deferred until then. A node that is ahead thus takes no bandwidth from a round
 // that others still need. If node i enters a round at R_i, and a message takes τ, it leaves at
 //
 //   max over the nodes j that it sends to or receives from of  max(R_i, R_j) + τ.
@@ -15,9 +15,12 @@
 // Complexity: O(1) per message, and O(waiting messages of the node) per round.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <compare>
 #include <cstdint>
 #include <limits>
+#include <utility>
 #include <vector>
 
 #include "base/archive.h"
@@ -35,80 +38,108 @@ class Rendezvous {
     auto operator<=>(const Turn&) const = default;
   };
 
-  explicit Rendezvous(int nodes) : nodes_(static_cast<std::size_t>(nodes)) {}
+  explicit Rendezvous(int nodes)
+      : states_(static_cast<std::size_t>(nodes)), inboxes_(states_.size()) {}
 
-  bool has_posted(NodeId node, Turn turn) { return turn <= at(node).posted; }
+  bool has_posted(NodeId node, Turn turn) { return turn <= state(node).posted; }
   /// Keeps a message until its receiver posts this bucket of its round.
   void hold(const Event& message, std::uint32_t bucket) {
-    at(message.target).waiting.push_back({message, bucket, 0});
+    Inbox& box = inbox(message.target);
+    const std::uint32_t place = state(message.target).held++;
+    if (place >= kInline) box.more.resize(place + 1 - kInline);
+    (box[place] = message).sequence = bucket;  // it gets its own number when it starts
   }
   /// Calls start(message) for the node's held messages up to this turn, in the order of sending.
   void post(NodeId node, Turn turn, const auto& start) {
-    if (has_posted(node, turn)) return;
-    at(node).posted = turn;
-    const auto is_due = [&](const Waiting& one) {
-      return one.has_arrived == 0 && Turn{one.message.tag, one.bucket} <= turn;
-    };
-    take(node, is_due, start);
+    State& own = state(node);
+    if (turn <= own.posted) return;
+    own.posted = turn;
+    Inbox& box = inbox(node);
+    const std::uint32_t held = std::exchange(own.held, 0);
+    for (std::uint32_t i = 0; i < held; ++i)
+      if (Turn{box[i].tag, box[i].sequence} <= turn)
+        start(box[i]);
+      else
+        box[own.held++] = box[i];
   }
 
   /// Adds a message that the node's round has to wait for.
-  void await(NodeId node) { ++at(node).awaited; }
-  /// Reports the arrival of such a message, and returns whether it was the last one.
-  bool complete(NodeId node) { return --at(node).awaited == 0; }
-  bool awaits(NodeId node) { return at(node).awaited > 0; }
-  /// Keeps a message that has arrived while its receiver awaits others.
-  void defer(const Event& message) { at(message.target).waiting.push_back({message, 0, 1}); }
-  /// Calls deliver(message) for the node's deferred messages, in the order of arrival.
-  void take_deferred(NodeId node, const auto& deliver) {
-    take(node, [](const Waiting& one) { return one.has_arrived != 0; }, deliver);
+  void await(NodeId node) { ++state(node).awaited; }
+  /// Reports the arrival of such a message, and returns whether a deferred one is now due.
+  bool complete(NodeId node) { return --state(node).awaited == 0 && state(node).has_deferred != 0; }
+  bool awaits(NodeId node) { return state(node).awaited > 0; }
+  /// Keeps a message that has arrived while its receiver awaits others. Requires that there is no
+  /// deferred one.
+  void defer(const Event& message) {
+    inbox(message.target).deferred = message;
+    state(message.target).has_deferred = 1;
+  }
+  /// Returns the node's deferred message, which is valid until the next one, or null.
+  const Event* take_deferred(NodeId node) {
+    return std::exchange(state(node).has_deferred, 0) != 0 ? &inbox(node).deferred : nullptr;
   }
 
-  void prefetch(NodeId node) const { __builtin_prefetch(nodes_.data() + node); }
+  /// Prefetches what a node needs when a message arrives, or when it enters a round.
+  /// Unless it is inlined early, g++ 12 drops the call as one without effect.
+  [[gnu::always_inline]] void prefetch(NodeId node, bool enters) const {
+    __builtin_prefetch(states_.data() + node);
+    const Inbox* box = inboxes_.data() + node;
+    __builtin_prefetch(enters ? box->first.data() : &box->deferred);
+    __builtin_prefetch(enters ? &box->first.back().tag : &box->deferred.tag);
+  }
 
   template <class Archive>
   void persist(Archive& archive) {
-    archive.in_place(nodes_);
-  }
-  void check_loaded() const {
-    const auto is_node = [&](NodeId node) { return node >= 0 && node < std::ssize(nodes_); };
-    for (const Node& node : nodes_)
-      for (const Waiting& one : node.waiting) {
-        one.message.check_loaded();
-        base::require_loaded(is_node(one.message.source) && is_node(one.message.target),
-                             "a waiting message refers to an unknown node");
-      }
+    std::vector<Event> messages;
+    if constexpr (!Archive::kLoading) for_each([&](Event& one) { messages.push_back(one); });
+    archive.in_place(states_);
+    archive(messages);
+    if constexpr (Archive::kLoading) restore(messages);
   }
 
  private:
-  struct Waiting {  // no padding, since it is saved as bytes
-    Event message;
-    std::uint32_t bucket = 0, has_arrived = 0;
-  };
-  struct Node {
+  /// Large runs can't afford a cache miss for each message, so the first ones aren't on the heap.
+  static constexpr std::uint32_t kInline = 2;
+
+  struct State {  // no padding, since it is saved as bytes
     Turn posted = {{}, 0};
-    std::uint32_t awaited = 0;
-    std::vector<Waiting> waiting;  ///< messages to this node
-    template <class Archive>
-    void persist(Archive& archive) {
-      archive(posted, awaited, waiting);
-    }
+    std::uint32_t awaited = 0, held = 0, has_deferred = 0;
+  };
+  /// The messages that wait for a node.
+  struct Inbox {
+    Event deferred;
+    std::array<Event, kInline> first;
+    std::vector<Event> more;
+    Event& operator[](std::uint32_t i) { return i < kInline ? first[i] : more[i - kInline]; }
   };
 
-  Node& at(NodeId node) { return nodes_[static_cast<std::size_t>(node)]; }
-  /// Removes the chosen messages and passes them to `use`, which must not add any for this node.
-  void take(NodeId node, const auto& is_chosen, const auto& use) {
-    std::vector<Waiting>& waiting = at(node).waiting;
-    auto kept = waiting.begin();
-    for (const Waiting& one : waiting)
-      if (is_chosen(one))
-        use(one.message);
-      else
-        *kept++ = one;
-    waiting.erase(kept, waiting.end());
+  State& state(NodeId node) { return states_[static_cast<std::size_t>(node)]; }
+  Inbox& inbox(NodeId node) { return inboxes_[static_cast<std::size_t>(node)]; }
+
+  void for_each(const auto& visit) {
+    for (NodeId node = 0; node < std::ssize(states_); ++node) {
+      const auto [posted, awaited, held, has_deferred] = state(node);
+      inbox(node).more.resize(std::max(held, kInline) - kInline);
+      for (std::uint32_t i = 0; i < held; ++i) visit(inbox(node)[i]);
+      if (has_deferred != 0) visit(inbox(node).deferred);
+    }
+  }
+  void restore(const std::vector<Event>& messages) {
+    std::size_t count = 0;
+    for (const State& one : states_)
+      count += std::size_t{one.held} + (one.has_deferred != 0 ? 1 : 0);
+    const auto is_node = [&](NodeId node) { return node >= 0 && node < std::ssize(states_); };
+    const auto is_valid = [&](const Event& one) {
+      return is_node(one.source) && is_node(one.target);
+    };
+    base::require_loaded(count == messages.size() && std::ranges::all_of(messages, is_valid),
+                         "invalid waiting messages");
+    auto next = messages.begin();
+    for_each([&](Event& one) { one = *next++; });
   }
 
-  std::vector<Node> nodes_;
+  std::vector<State> states_;
+  std::vector<Inbox> inboxes_;
 };
 
 }  // namespace consim::sim
