@@ -1,7 +1,7 @@
 """Properties of simulated time that hold on any cluster, tried on random clusters and graphs for every algorithm.
 
-An error that builds up from step to step shows only in a long run, so each has 500 steps. CONSIM_CLUSTERS=20 tries that many
-clusters for each algorithm. The exceptions are those that docs/time-and-order.md names.
+An error that builds up from step to step shows only in a long run, so each has 500 steps. CONSIM_CLUSTERS=20 tries
+that many clusters for each algorithm. The exceptions are those that docs/time-and-order.md names.
 """
 
 import json
@@ -62,11 +62,20 @@ class Case:
         raise AssertionError(f"{algorithm} accepts none of the graphs: {done.stderr}")
 
     def run(self, network, **cluster):
-        link = {"latency": f"{self.microseconds} us", "bandwidth": f"{self.mbit} Mbit/s", "overhead": f"{self.overhead} us"}
+        link = {
+            "latency": f"{self.microseconds} us",
+            "bandwidth": f"{self.mbit} Mbit/s",
+            "overhead": f"{self.overhead} us",
+        }
         scenario = {
             "topology": {"nodes": NODES, **self.graph},
             "algorithm": {"kind": self.algorithm},
-            "cluster": {"step_time": self.step_time, "message_size": "10 MB", "network": link | self.library | network, **cluster},
+            "cluster": {
+                "step_time": self.step_time,
+                "message_size": "10 MB",
+                "network": link | self.library | network,
+                **cluster,
+            },
             "workload": {"dataset": "quadratic", "dimension": 4096},
             "run": {"steps": STEPS, "timing_only": True},
         }
@@ -89,7 +98,10 @@ class Case:
         if self.algorithm != "ad_psgd":  # it rejects delayed messages
             networks.append({"loss": {"probability": 0.02, "timeout": "10 ms"}})
         if self.fabric["sharing"] != "none":
-            networks += [{"sharing": "flows", "upload": f"{0.8 * self.mbit} Mbit/s"}, {"sharing": "flows", "window": "100 kB"}]
+            networks += [
+                {"sharing": "flows", "upload": f"{0.8 * self.mbit} Mbit/s"},
+                {"sharing": "flows", "window": "100 kB"},
+            ]
         straggler = {"stragglers": {"kind": "slowdown", "fraction": 1 / NODES, "factor": 1.3}}
         return [(one, {}) for one in networks] + [({}, straggler)]
 
@@ -114,17 +126,21 @@ class CommonAlgorithms(program.ProgramTest):
             self.assert_ratio(case, uneven, case.plain, 0.96, 1.04)
 
     def test_two_descriptions_of_one_network_agree(self):
-        # A port serves its messages in turn and a switch all at once, so single messages arrive at different times.
+        # A port serves its messages in turn and a switch all at once, so messages arrive in another order.
         for case in self.cases():
             on_switch = case.seconds({"sharing": "flows"})
             self.assert_ratio(case, case.seconds({"sharing": "nic"}), on_switch, 0.95, 1.05)
-            region = {"kind": "regions", "latency": [[f"{case.microseconds} us"]], "bandwidth": [[f"{case.mbit} Mbit/s"]]}
+            region = {
+                "kind": "regions",
+                "latency": [[f"{case.microseconds} us"]],
+                "bandwidth": [[f"{case.mbit} Mbit/s"]],
+            }
             in_region = case.seconds({"sharing": "flows", "latency": "0 s", "fabric": region})
             self.assert_ratio(case, in_region, on_switch, 0.999, 1.001)
 
     def test_a_slower_link_or_an_added_cost_saves_no_time(self):
-        # Without contention, a run is a max-plus recursion, which is monotone. Otherwise a delay can change the order on a port, or
-        # let a node compute while another one uses the link that they share.
+        # Without contention, a run is a max-plus recursion, which is monotone. Otherwise a delay can change the
+        # order on a port, or let a node compute while another one uses the link that they share.
         for case in self.cases():
             least = {"none": 0.999, "nic": 0.98, "flows": 0.95}[case.fabric["sharing"]]
             for network, cluster in case.random.sample(case.costs(), 3):
@@ -135,7 +151,8 @@ class OtherAlgorithms(CommonAlgorithms):
     def algorithms(self):
         names = [line.split()[0] for line in self.run_ok("list", "algorithms").stdout.splitlines()]
         self.assertGreater(len(names), 30)
-        return [name for name in names if name not in (*COMMON, "library", "given")]  # the last two need the user's code
+        custom = ("library", "given")  # these need the user's code
+        return [name for name in names if name not in COMMON + custom]
 
 
 if __name__ == "__main__":
