@@ -9,6 +9,7 @@
 #include "analysis/aligned_text.h"
 #include "base/check.h"
 #include "base/printable.h"
+#include "sim/cluster/nccl_sends.h"
 #include "sim/cluster/network_cost.h"
 #include "topologies/contraction.h"
 
@@ -181,7 +182,12 @@ double bytes_per_round(const TopologyReport& report, const GossipCost& cost) {
 }
 
 double round_seconds(const TopologyReport& report, const GossipCost& cost) {
-  return sim::round_seconds(cost.link, report.busiest_per_round, cost.message);
+  const double plain = sim::round_seconds(cost.link, report.busiest_per_round, cost.message);
+  if (!cost.nccl || plain == 0) return plain;
+  const auto [start, rate] =
+      sim::nccl_send_cost(*cost.nccl, nullptr, cost.message, static_cast<int>(report.nodes));
+  const double alone = base::seconds(cost.link.latency + base::transfer_time(cost.message, rate));
+  return base::seconds(start) + std::max(plain, alone);
 }
 
 std::optional<Agreement> agreement(const TopologyReport& report, const GossipCost& cost,

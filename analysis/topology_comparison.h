@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -19,6 +20,10 @@
 #include "base/time.h"
 #include "sim/cluster/fabrics/network.h"
 #include "topologies/report.h"
+
+namespace consim::sim {
+struct Cluster;
+}
 
 namespace consim::analysis {
 
@@ -39,6 +44,8 @@ struct GossipCost {
   base::Bytes message{};
   base::Duration local_step{};       ///< 0: gossip only
   std::int64_t rounds_per_step = 1;  ///< gossip rounds after each local step
+  /// A cluster with that link if messages pay NCCL's costs (sim/cluster/nccl_sends.h), or null.
+  std::shared_ptr<const sim::Cluster> nccl = {};
 };
 
 /// Returns the mean number of bytes that a node sends per round.

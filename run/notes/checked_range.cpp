@@ -32,7 +32,7 @@ std::vector<std::string> beyond_nccl(const sim::Cluster& cluster) {
 
 std::vector<std::string> beyond_hivemind(const sim::Cluster& cluster) {
   constexpr int kPeers = 8;
-  if (cluster.link.overhead.count() == 0 && !cluster.link.host_bandwidth)
+  if (!cluster.link.host_bandwidth)
     return {
         "the butterfly all-reduce was checked with cluster.network.host_bandwidth and 1.6 s of "
         "added latency; without them, it was up to 19 times faster than hivemind"};

@@ -293,12 +293,11 @@ std::string difference(std::string_view before, std::string_view now) {
   const std::int64_t old = NumericsText(before).version(), version = NumericsText(now).version();
   if (version == old) return "may round differently";
   const bool keeps_messages = old < 16 && version >= 16;  // see Engine::is_legacy_
-  return fmt::format(
-      "computes different results: its numerics version is {}, not {} ({}){}", version, old,
-      kListOfChanges,
-      keeps_messages
-          ? ". This run's messages still leave at once; start it over for the corrected times"
-          : "");
+  return fmt::format("computes different results: its numerics version is {}, not {} ({}){}",
+                     version, old, kListOfChanges,
+                     keeps_messages ? ". This run's messages still don't wait for their receivers; "
+                                      "start it over for the corrected times"
+                                    : "");
 }
 
 std::string calculations_of(const results::RootAttributes& attributes) {

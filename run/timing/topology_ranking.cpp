@@ -255,6 +255,7 @@ constexpr std::array kUniformCollectives = {
     sim::AllReduce::kHalvingDoubling,
     sim::AllReduce::kRecursiveDoubling,
     sim::AllReduce::kButterfly,
+    sim::AllReduce::kGloo,
 };
 
 sim::AllReduce uniform_collective(const std::string& name) {
@@ -334,6 +335,7 @@ LinkComparison compare_on_links(const RankingOptions& options, analysis::GossipC
     sim::Cluster cluster;
     cluster.nodes = static_cast<int>(size);
     connect(cluster, network);
+    if (sends_with_nccl(cluster)) found.options.cost.nccl = std::make_shared<sim::Cluster>(cluster);
     const sim::CollectiveCost one = all_reduce_cost(cluster, network.collective, cost.message);
     double bytes = 0;
     for (base::NodeId node = 0; node < size; ++node)

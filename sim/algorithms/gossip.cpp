@@ -210,7 +210,8 @@ void Gossip::compute(NodeId node, Outbox& outbox) {
 
 // Announces the first round after the gradient, if it can start during the backward pass.
 void Gossip::overlap(NodeId node, const Exchange& what, Outbox& outbox) {
-  if (!overlaps(what, config_.early) || plan_.pieces() > 1 || policy_.decides_first()) return;
+  const bool is_whole = plan_.pieces() == 1 && !std::holds_alternative<InGroups>(mixing_);
+  if (!overlaps(what, config_.early) || !is_whole || policy_.decides_first()) return;
   const Tag round = at(node).now;
   if (policy_.is_decided()) count_rounds_before(round.step);
   outbox.overlap(round, what.variables, neighbours(round).receivers(node));

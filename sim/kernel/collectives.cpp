@@ -67,13 +67,13 @@ Collectives::Progress Collectives::upload(NodeId node, const Open& average, base
   const ServerTransfer& sent =
       server_->upload(node, what.tag.step, outages.any() ? outages.back(node, now) : now,
                       sizes_.of(what.variables, what.parts));
-  Progress progress{.grace_end = sent.end()};
-  server_->download(node, what.tag.step).add_rest(progress.delays, node, now);
+  delays_.clear();
+  server_->download(node, what.tag.step).add_rest(delays_, node, now);
   base::Time ready = now;
-  for (const Delay& delay : progress.delays) ready += delay.duration;
-  progress.delays.push_back({Cause::kOutage, node, node, sent.begin - ready});
-  sent.add_rest(progress.delays, node, now);
-  return progress;
+  for (const Delay& delay : delays_) ready += delay.duration;
+  delays_.push_back({Cause::kOutage, node, node, sent.begin - ready});
+  sent.add_rest(delays_, node, now);
+  return {.grace_end = sent.end()};
 }
 
 // An upload that begins later may still delay the others, or complete the quorum earlier. It has
@@ -89,7 +89,8 @@ Collectives::Progress Collectives::check_uploads(Tag tag, base::Time now) {
   if (closing->due > now) {
     if (std::exchange(next_check_, closing->due) == closing->due) return {};
     const base::Time queued = what.quorum == 0 ? closing->due : std::max(now, closing->quorum_met);
-    return {.grace_end = closing->due, .delays = {{Cause::kQueueing, 0, 0, queued - now}}};
+    delays_ = {{Cause::kQueueing, 0, 0, queued - now}};
+    return {.grace_end = closing->due};
   }
   next_check_ = base::kStart;
   std::vector<ServerTransfer> uploads = server_->close(now);

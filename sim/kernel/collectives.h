@@ -54,8 +54,6 @@ class Collectives {
   struct Progress {
     std::optional<Started> started = {};
     std::optional<base::Time> grace_end = {};  ///< when to call end_grace, if the quorum is now met
-    /// With server(), grace_end is when to call check_uploads, and these delays lead up to it.
-    std::vector<Delay> delays = {};
   };
 
   /// Keeps a reference to the cluster.
@@ -75,6 +73,10 @@ class Collectives {
   ServerTransfers* server() { return server_ ? &*server_ : nullptr; }
   /// Starts the server's average with this tag if its uploads have arrived.
   Progress check_uploads(Tag tag, base::Time now);
+
+  /// With server(), Progress::grace_end is when to call check_uploads. Returns the delays that lead
+  /// up to the latest one.
+  std::span<const Delay> delays() const { return delays_; }
 
   template <class Archive>
   void persist(Archive& archive) {
@@ -123,6 +125,7 @@ class Collectives {
   Members members_;
   MessageSizes sizes_;
   std::vector<Open> open_;
+  std::vector<Delay> delays_;
   std::vector<base::Time> free_at_;  ///< by node: the end of its last collective
   /// Cached costs of collectives among all members.
   std::map<std::tuple<AllReduce, bool, base::Bytes, std::int64_t>, CollectiveCost> costs_;

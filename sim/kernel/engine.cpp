@@ -42,6 +42,9 @@ Engine::Engine(const Cluster& cluster, Parts parts)
       steps_(parts.algorithm.steps().end),
       asynchronous_(parts.algorithm.asynchronous()),
       has_client_links_(has_client_links(cluster)),
+      is_gloo_(cluster.all_reduce == AllReduce::kGloo && !cluster.fabric.is_store),
+      may_be_delayed_(Dispatch::is_needed(cluster) || cluster.loss.probability > 0 ||
+                      !std::holds_alternative<NoOutages>(cluster.outages)),
       nccl_ranks_(sends_with_nccl(cluster) ? cluster.nodes : 0),
       network_(cluster.link.wire(), cluster.nodes),
       outages_(cluster.outages, cluster.nodes, cluster.seed),
@@ -269,7 +272,9 @@ void Engine::check_loaded() const {
   for (const Buckets& one : buckets_)
     base::require_loaded(std::ranges::all_of(one.receivers, is_node) && one.sent <= one.count &&
                              one.count <= kMaxBucketsPerMessage && one.backward.count() >= 0 &&
-                             one.backward <= one.work && one.each.count >> kSizeBits == 0,
+                             one.backward <= one.work &&
+                             EventQueue::reaches(base::kStart + one.work) &&
+                             one.each.count >> kSizeBits == 0,
                          "invalid buckets");
 }
 
@@ -345,7 +350,7 @@ void Engine::proceed(NodeId id, Tag tag, const Collectives::Progress& progress) 
   if (progress.started) begin(*progress.started);
   if (!progress.grace_end || !reaches(*progress.grace_end)) return;
   const Event event = own_event(id, *progress.grace_end, tag, EventClass::kGraceOver);
-  if (path_ != nullptr) path_->schedules(event, progress.delays);
+  if (path_ != nullptr) path_->schedules(event, collectives_.delays());
   queue_.push(event);
 }
 

@@ -280,6 +280,8 @@ class Engine {
   std::uint32_t steps_;    ///< total number of logical steps
   bool asynchronous_;      ///< cached Algorithm::asynchronous()
   bool has_client_links_;  ///< see sim/cluster/client_speeds.h
+  bool is_gloo_;           ///< whether gloo sends the messages
+  bool may_be_delayed_;    ///< whether a message can enter the network later than it starts
   int nccl_ranks_;         ///< 0 unless NCCL sends the algorithm's messages
   /// Whether the run began before checkpoint format 16. It then continues as it began: messages
   /// leave at once and whole, without NCCL's costs.

@@ -90,7 +90,10 @@ base::Bandwidth Engine::rate_of(const Event& message) {
 }
 
 SendCost Engine::library_cost(const Event& message, int nccl_ranks) {
-  if (nccl_ranks == 0 || is_legacy_) return {};
+  if (is_legacy_) return {};
+  // gloo's sender waits for the receiver's notification.
+  if (nccl_ranks == 0)
+    return {is_gloo_ && message.is_matched ? latency_of(message) : base::Duration{}};
   return nccl_send_cost(cluster_, flows_ ? &flows_->route(message) : nullptr, message.size(),
                         nccl_ranks);
 }
@@ -159,7 +162,7 @@ void Engine::send(NodeId id, const Send& intent) {
 }
 
 inline void Engine::offer(const Event& message, std::uint32_t bucket) {
-  rendezvous_.await(message.source);
+  if (!cluster_.fabric.is_store) rendezvous_.await(message.source);  // it is done with an upload
   if (rendezvous_.has_posted(message.target, {message.tag, bucket}))
     depart(message, nccl_ranks_);
   else
@@ -174,7 +177,9 @@ void Engine::post(NodeId node, Rendezvous::Turn turn) {
 
 void Engine::begin_buckets(NodeId node, const Overlap& what) {
   const base::Bytes size = sizes_.of(what.variables);
-  if (buckets_.empty() || is_legacy_ || size <= cluster_.bucket) return;
+  if (buckets_.empty() || is_legacy_ || size <= cluster_.bucket ||
+      (what.variables & sizes_.conditional).size() > 0)
+    return;
   buckets_of(node) = {cluster_, what.tag, size, compute_time(cluster_, node, what.tag.step),
                       outbox_.receivers(what)};
   schedule_bucket(node);
@@ -236,7 +241,8 @@ inline void Engine::enter_network(Event& message, base::Time begin, std::int64_t
       loss.probability > 0 ? failures(loss, cluster_.seed, place_of(message)) * loss.timeout
                            : base::Duration{};
   const Sharing sharing = cluster_.link.sharing;
-  const bool is_prompt = begin == now_ && copies == 1 && timeouts.count() == 0;
+  // Ports are booked in the order of time, so if any message can be delayed, all take an event.
+  const bool is_prompt = begin == now_ && !may_be_delayed_;
   const bool is_known =
       sharing == Sharing::kNone || (sharing == Sharing::kNic && message.is_matched && is_prompt);
   if (has_client_links_) [[unlikely]] {
@@ -284,7 +290,7 @@ void Engine::depart(Event message, int nccl_ranks) {
     sending.overhead = std::min(wait - sending.on_host, cluster_.link.overhead);
     sending.start = wait - sending.on_host - sending.overhead;
   }
-  if (nccl_ranks > 0 || !buckets_.empty()) [[unlikely]] {
+  if (nccl_ranks > 0 || is_gloo_ || !buckets_.empty()) [[unlikely]] {
     const SendCost cost = library_cost(message, nccl_ranks);
     limit(message, ready, cost);
     ready += cost.start;
@@ -330,7 +336,7 @@ void Engine::message_received(const Event& message) {
     deliver_deferred(message.target);  // it isn't the last one after all
     rendezvous_.awaits(message.target) ? rendezvous_.defer(message) : deliver(message);
   }
-  complete(message.source);
+  if (!cluster_.fabric.is_store) complete(message.source);
 }
 
 inline void Engine::deliver(const Event& message) {

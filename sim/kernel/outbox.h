@@ -231,7 +231,7 @@ class Outbox {
   void send(const Send& intent) { intents_.emplace_back(intent); }
   /// Posts the node's receives for the synchronous messages up to this tag.
   void receive(Tag tag) { posted_ = tag; }
-  /// Must follow `compute`. All nodes of the round must announce it, even those without receivers.
+  /// Must follow `compute`. It also posts the receives of buckets, so it may have no receivers.
   void overlap(Tag tag, VariableSet variables, std::span<const NodeId> receivers) {
     overlap_ = {tag, variables, static_cast<std::uint32_t>(groups_.size()),
                 static_cast<std::uint32_t>(receivers.size())};

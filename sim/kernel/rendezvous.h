@@ -7,9 +7,10 @@
 //
 //   max over the nodes j that it sends to or receives from of  max(R_i, R_j) + τ.
 //
-// A node that receives nothing in a round continues at once.
+// A node that receives nothing in a round continues at once, and none waits for the downloads of
+// what it has put into a store.
 //
-//   if (rendezvous.has_posted(to, turn)) start(message); else rendezvous.hold(message, turn);
+//   if (rendezvous.has_posted(to, turn)) start(message); else rendezvous.hold(message, bucket);
 //   rendezvous.post(to, turn, start);         // starts the messages that have waited for it
 //
 // Complexity: O(1) per message, and O(waiting messages of the node) per round.

@@ -34,7 +34,7 @@ FABRICS = (
     {"sharing": "flows", "fabric": {"kind": "regions", "latency": [["1 ms", "9 ms"], ["9 ms", "1 ms"]]}},
 )
 COMMON = ("dsgd", "sgp", "gossip_pga", "ad_psgd", "allreduce")
-COLLECTIVES = ("ring", "pipelined_ring", "halving_doubling", "butterfly", "nccl", "fastest")
+COLLECTIVES = ("ring", "pipelined_ring", "halving_doubling", "butterfly", "nccl", "gloo", "fastest")
 
 
 def toml(value):

@@ -88,7 +88,7 @@ class Measured(unittest.TestCase):
         self.assertLess(errors(rows).median(), 0.2)
         self.assertIn("\n".join(self.bench.hivemind_table(rows)), PAGE)
         nearest = errors(rows[rows.peers == 8]).median()
-        self.assertIn(f"error was {100 * nearest:.0f} %", notes(9, collective="butterfly", overhead="1 ms"))
+        self.assertIn(f"error was {100 * nearest:.0f} %", notes(9, collective="butterfly", host_bandwidth="1 GB/s"))
         pings = tomllib.loads((self.bench.FOLDER / "hivemind.toml").read_text())["cluster"]["network"]["fabric"][
             "latency"
         ]

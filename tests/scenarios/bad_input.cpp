@@ -186,7 +186,8 @@ const WrongKeys kUnknown[] = {
     {RING QUADRATIC "[cluster]\nfaults = []",
      "f.toml:7:1: cluster.faults: unknown key; expected one of device, precision, step_time, "
      "message_size, "
-     "jitter, stragglers, outages, members, attackers, clients, participants, client_state, "
+     "jitter, stragglers, outages, members, attackers, clients, participants, client_speeds, "
+     "client_state, "
      "network"},
     {"[topology]\nfamly = 'ring'\nnodes = 4\n" QUADRATIC,
      "f.toml:2:1: topology.famly: unknown key; did you mean \"family\"?"},

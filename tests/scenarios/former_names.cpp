@@ -130,7 +130,7 @@ BOOST_AUTO_TEST_CASE(a_wrong_value_is_told_where_it_stands) {
   BOOST_TEST(problems_in(kMinimal + "[algorithm]\nkind = 'allreduce'\ncollective = 'star'\n") ==
              "f.toml:8:14: algorithm.collective (now cluster.network.collective): found \"star\"; "
              "expected \"ring\", \"hierarchical\", \"halving_doubling\", \"recursive_doubling\", "
-             "\"fastest\", \"pipelined_ring\", \"nccl\", \"butterfly\" or \"backend\"");
+             "\"fastest\", \"pipelined_ring\", \"nccl\", \"butterfly\", \"backend\" or \"gloo\"");
 }
 
 BOOST_AUTO_TEST_CASE(stored_scenarios_are_read_without_notes) {

@@ -257,6 +257,7 @@ members = { kind = "all" }
 attackers = { kind = "none" }
 # clients: one per node
 participants = []
+# client_speeds: speeds belong to the nodes
 client_state = { tensors = [] }
 
 [cluster.network]

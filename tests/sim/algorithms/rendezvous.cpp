@@ -86,6 +86,26 @@ BOOST_DATA_TEST_CASE(a_straggler_waits_for_its_messages, kSharings, sharing) {
              20 * (1s + kLatency + messages * kTransfer).count());
 }
 
+// gloo's receiver first notifies the sender that it is ready.
+BOOST_DATA_TEST_CASE(gloo_pays_the_latency_twice, kSharings, sharing) {
+  Cluster cluster = cluster_of(sharing, 1ms);
+  cluster.all_reduce = AllReduce::kGloo;
+  BOOST_TEST(time_of(cluster, "one_peer_exponential:n=16", 20).count() ==
+             20 * (1ms + 2 * kLatency + kTransfer).count());
+}
+
+// With an overhead, messages reach their ports by another path in the engine, in the same order
+// except for ties. A message that overtook others would leave a port idle for a latency.
+BOOST_AUTO_TEST_CASE(a_nanosecond_of_overhead_changes_little) {
+  Cluster cluster = cluster_of("nic", 12ms);
+  cluster.jitter = LogNormal{0.5};
+  cluster.link.latency = 36ms;
+  const double without = base::seconds(time_of(cluster, "ring:n=16", 200));
+  cluster.link.overhead = 1ns;
+  BOOST_TEST(base::seconds(time_of(cluster, "ring:n=16", 200)) == without,
+             boost::test_tools::tolerance(0.01));
+}
+
 // Returns the time of a program that computes, posts its sends and receives, and waits for all.
 Duration launched(const Cluster& cluster, const std::string& graph, std::uint32_t steps) {
   const topologies::MixingSequence mixing = mixing_of(graph);
