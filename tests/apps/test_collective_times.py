@@ -219,13 +219,13 @@ class Nccl(Timed):
         for note, keys, network in (
             ("latency of 20 ms", [], {"collective": "nccl"}),
             ("not on 300", ["topology.nodes=300"], {"collective": "nccl", "latency": "2 us"}),
-            ("not on 9", ["topology.nodes=9"], {"collective": "fastest", "overhead": "1 us"}),
+            ("not on 9", ["topology.nodes=9"], {"collective": "fastest", "host_bandwidth": "100 GB/s"}),
             ("without them", [], {"collective": "butterfly"}),
             ("latency of 20 ms", ["algorithm={kind='decoupled_diloco', period=2}"], {"collective": "nccl"}),
             ("retransmissions", [], {"collective": "nccl", "loss": Loss.LOSS}),
             ("store", [GOSSIP], STORE),
             ("", [], {"collective": "nccl", "latency": "2 us"}),
-            ("", [], {"collective": "butterfly", "overhead": "1 ms"}),
+            ("", [], {"collective": "butterfly", "host_bandwidth": "1 GB/s"}),
             ("", ["cluster.step_time=1 min"], {"collective": "nccl"}),
         ):
             self.seconds(*keys, **network)

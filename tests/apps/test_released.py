@@ -105,7 +105,7 @@ class Released(program.ProgramTest):
             with h5py.File(folder / "controlled.h5") as old, h5py.File(again) as new:
                 self.assertEqual(list(old["steps/step"]), list(new["steps/step"]))
                 version = old.attrs.get("numerics_version", 2 if "device" in old.attrs else 1)
-                if version == new.attrs["numerics_version"]:
+                if version >= 2:  # later versions have changed only the times of this run
                     # Another processor may round the last bits differently, which 60 steps let grow a little.
                     numpy.testing.assert_allclose(old["steps/train_loss"], new["steps/train_loss"], rtol=1e-9)
 

@@ -112,9 +112,9 @@ class Advice(test_explain.Runs):
             self.follow(budget + phases + BASE.replace('"none"', '"nic"'), "ring:n=8")
 
     def test_a_row_changes_only_what_it_names(self) -> None:
-        # A step takes 10 ms, the overhead, the latency of 2 ms, and 1 ms for the transfer.
+        # A step takes 10 ms, two overheads, the latency of 2 ms, and 1 ms for the transfer.
         after = self.explain("cluster.network.overhead=4 ms", what_if=True)["after"]
-        self.assertEqual(after["no latency anywhere"], STEPS * 15 / 1000)
+        self.assertEqual(after["no latency anywhere"], STEPS * 19 / 1000)
         self.assertEqual(after["no overhead per message"], STEPS * 13 / 1000)
         # A message takes ten round trips of 4 ms. Without the window, two messages share a port.
         after = self.explain(FLOWS, "cluster.network.window=100 kB", what_if=True)["after"]

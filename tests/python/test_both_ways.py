@@ -232,7 +232,9 @@ class OnResults(unittest.TestCase):
     def test_explain(self):
         control = '--set=algorithm.control={kind="target",distance=0.01}'
         command("run", "quadratic.toml", "-o", "controlled.h5", control)
-        for path, words, has_notes in (("runs/star-1.h5", [], False), ("controlled.h5", ["--what-if"], True)):
+        straggler = '--set=cluster.stragglers={kind="slowdown",fraction=0.125,factor=9}'
+        command("run", "quadratic.toml", "-o", "unequal.h5", straggler)
+        for path, words, has_notes in (("unequal.h5", [], False), ("controlled.h5", ["--what-if"], True)):
             with self.subTest(path):
                 text, notes = command("explain", path, "--json", *words)
                 found, printed = consim.open_result(path).explain(what_if=bool(words)), json.loads(text)

@@ -26,6 +26,7 @@ MODEL = nn.Sequential(nn.Linear(8, 16), nn.LayerNorm(16), nn.Tanh(), nn.Linear(1
 TASK = {"model": MODEL, "loss": F.cross_entropy, "train": (X, Y), "test": (X, Y)}
 SCENARIO = {
     "topology": {"family": "ring", "nodes": NODES},
+    "cluster": {"network": {"collective": "recursive_doubling"}},
     "workload": {"batch_size": 4},
     "run": {"steps": STEPS, "evaluate_every_epochs": 0, "evaluate_local_models": "never"},
 }

@@ -158,7 +158,9 @@ class Ranking(Strict):
         self.assertAlmostEqual(found.seconds["graphs[0]"], self.STEPS * (3e-3 + 50e-6 + 1e-3), places=9)
         # ethernet-10g has a latency of 30 us and 1.15 GB/s. Times are whole nanoseconds.
         found = consim.rank_topologies(graphs, sharing="none", message_size=1e6, step_time=0.003)
-        self.assertAlmostEqual(found.seconds["graphs[0]"], self.STEPS * (3e-3 + 30e-6 + 1e6 / 1.15e9), places=7)
+        # Beside NCCL's all-reduce, a send takes 27.4 us to start.
+        step = 3e-3 + 27.4e-6 + 30e-6 + 1e6 / 1.15e9
+        self.assertAlmostEqual(found.seconds["graphs[0]"], self.STEPS * step, places=7)
 
     def test_a_graph_without_consensus_is_last(self) -> None:
         apart = networkx.disjoint_union(networkx.cycle_graph(4), networkx.cycle_graph(4))

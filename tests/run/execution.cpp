@@ -107,6 +107,7 @@ BOOST_AUTO_TEST_CASE(only_results_of_long_texts_have_version_4_of_the_calculatio
     const std::string text = R"(
 topology = { family = "ring", nodes = 4 }
 cluster.step_time = "1 ms"
+algorithm.kind = "allreduce"
 [workload]
 dataset = "text"
 context = 2
@@ -122,8 +123,10 @@ file = ")";
 
 // The text names the program's version, and that of the library that computes gradients.
 BOOST_AUTO_TEST_CASE(programs_that_made_the_same_of_pictures_have_equal_texts) {
-  BOOST_TEST(calculations(pictures({}), assemble(pictures({}))) == 10);  // its time is modeled
-  const Scenario scenario = pictures({"cluster.step_time=1 ms"});
+  BOOST_TEST(calculations(pictures({}), assemble(pictures({}))) == 16);  // it gossips
+  const Scenario modeled = pictures({"algorithm.kind=allreduce"});
+  BOOST_TEST(calculations(modeled, assemble(modeled)) == 10);
+  const Scenario scenario = pictures({"algorithm.kind=allreduce", "cluster.step_time=1 ms"});
   const Assembly parts = assemble(scenario);
   const std::string now = numerics(parts);
   std::string before = now;

@@ -410,9 +410,11 @@ BOOST_AUTO_TEST_CASE(a_wrong_network_is_reported_at_its_place) {
   BOOST_TEST(problems_of_network(kNetwork) == "");
   BOOST_TEST(
       problems_of_network(replaced("100 MB/s", "-3 MB/s")) ==
-      "network.dot:6:5: found the bandwidth \"-3 MB/s\"; expected a bandwidth, such as 10 Gbit/s");
+      "network.dot:6:5: found the bandwidth \"-3 MB/s\"; expected a bandwidth, such as 10 Gbit/s"
+      ", or a unit in the name, as in bandwidth_mbps");
   BOOST_TEST(problems_of_network(replaced("5 ms", "5 mz")) ==
-             "network.dot:6:5: found the latency \"5 mz\"; expected a duration, such as 5 us");
+             "network.dot:6:5: found the latency \"5 mz\"; expected a duration, such as 5 us"
+             ", or a unit in the name, as in latency_ms");
   BOOST_TEST(problems_of_network(replaced("a -- b", "a -- c")).find("not connected") !=
              std::string::npos);
   BOOST_TEST(

@@ -95,7 +95,7 @@ BOOST_DATA_TEST_CASE(gloo_pays_the_latency_twice, kSharings, sharing) {
 }
 
 // With an overhead, messages reach their ports by another path in the engine, in the same order
-// except for ties. A message that overtook others would leave a port idle for a latency.
+// except for ties, which decide which of two neighbors continues first.
 BOOST_AUTO_TEST_CASE(a_nanosecond_of_overhead_changes_little) {
   Cluster cluster = cluster_of("nic", 12ms);
   cluster.jitter = LogNormal{0.5};
@@ -103,7 +103,7 @@ BOOST_AUTO_TEST_CASE(a_nanosecond_of_overhead_changes_little) {
   const double without = base::seconds(time_of(cluster, "ring:n=16", 200));
   cluster.link.overhead = 1ns;
   BOOST_TEST(base::seconds(time_of(cluster, "ring:n=16", 200)) == without,
-             boost::test_tools::tolerance(0.01));
+             boost::test_tools::tolerance(0.02));
 }
 
 // Returns the time of a program that computes, posts its sends and receives, and waits for all.
