@@ -124,11 +124,20 @@ class Gallery(unittest.TestCase):
     def test_gossip_or_all_reduce(self) -> None:
         found = self.run_script("gossip_or_all_reduce")
         one, three = (found["speedup"][rounds].stack() for rounds in (1, 3))
-        self.assertEqual((round(one.min()), round(one.max())), (2, 5))
-        self.assertEqual(set(three.index[three > 1]), {(1, 64), (1, 128), (1, 256), (10, 128), (10, 256)})
+        self.assertEqual((round(one.min()), round(one.max())), (2, 4))
+        self.assertEqual(set(three.index[three > 1]), {(1, 128), (1, 256), (10, 256)})
+        self.assertAlmostEqual(three[1, 128], 1, delta=0.01)  # the page calls this a tie
         for (latency_ms, nodes), speedup in one.items():
             round_ms = 0.1 + latency_ms + 8  # overhead, latency and transfer
-            self.assertAlmostEqual(1000 * found["all_reduce"][nodes][latency_ms] / speedup, round_ms, places=5)
+            best_ms = 1000 * found["all_reduce"][nodes][latency_ms]
+            self.assertAlmostEqual(best_ms / speedup, round_ms, places=5)
+            # In each of the butterfly's two phases, a node prepares its chunks while the earlier ones travel.
+            chunks, chunk_ms = nodes - 1, 8 / nodes
+            butterfly_ms = 2 * (latency_ms + max(0.1 + chunks * chunk_ms, chunks * 0.1 + chunk_ms))
+            if latency_ms >= 10 or nodes <= 64:
+                self.assertAlmostEqual(best_ms, butterfly_ms, places=5)
+            else:
+                self.assertLess(best_ms, butterfly_ms + 1e-5)
             self.assertLess(speedup, math.log2(nodes))
         for rounds, left in ((1, 0.7), (3, 0.35)):
             # One step from equal models with a learning rate of 1 makes them independent, at a distance of about √1024.
