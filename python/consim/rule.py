@@ -84,6 +84,7 @@ class Rule:
             times the size of the parameters that match the patterns in `include` but not `exclude`, plus `bytes`.
             With client sampling, `"client"` instead of a compressor makes a variable belong to the client, which finds
             it as it left it in its last round. `"node"` confirms that the node's next client is meant to inherit it.
+            An exchange of `"early"` variables, such as a copy of the gradient, overlaps with the backward pass.
         period: The number of steps in a round, the last of which is periodic; see `exchanges`. The scenario keys
             `algorithm.period` and `algorithm.local_epochs` replace it, and the other keys of a round apply too.
         mixing: How a node combines its variables with those it receives. `"weights"`: v_i ← Σ_j w_ij v_j.
@@ -97,6 +98,8 @@ class Rule:
             performs x ← (1 − ηλ) x.
         needs_new_statistics: Whether evaluations recompute batch-norm statistics. Set it if `x` at the end of a step is
             far from the points at which gradients were evaluated.
+        adapts_by_layer: Whether `adapt` needs only a layer's own gradient to update that layer, as the default does.
+            With `cluster.network.bucket`, the gossip that follows then starts during the backward pass.
 
     Raises:
         InputError: When a subclass has a public method that it never calls and that looks like a misspelled hook.
@@ -140,6 +143,7 @@ class Rule:
     fixed_exchanges: bool = False
     decays_parameters: bool = False
     needs_new_statistics: bool = False
+    adapts_by_layer: bool = False
 
     def exchanges(self, first: bool, periodic: bool) -> Sequence[Exchange]:
         """Lists the exchanges of a step. It is called once for each combination of arguments, not in every step.

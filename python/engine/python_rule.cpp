@@ -147,6 +147,7 @@ class RuleAdapter final : public sim::Rule {
     period_ = nb::cast<std::uint32_t>(rule_.attr("period"));
     decays_parameters_ = nb::cast<bool>(rule_.attr("decays_parameters"));
     needs_new_statistics_ = nb::cast<bool>(rule_.attr("needs_new_statistics"));
+    adapts_by_layer_ = rule_.attr("adapts_by_layer").is(nb::bool_(true));  // it may be a variable
     mixing_ = mixing_of(rule_.attr("mixing"), variables);
     for (nb::handle need : rule_.attr("needs")) {
       const auto name = nb::cast<std::string>(need);
@@ -190,6 +191,7 @@ class RuleAdapter final : public sim::Rule {
   }
   sim::Mixing mixing() const override { return receive_ || receive_all_ ? sim::ByEdge{} : mixing_; }
   bool decays_parameters() const override { return decays_parameters_; }
+  bool adapts_by_layer() const override { return adapts_by_layer_; }
   bool needs_new_statistics() const override { return needs_new_statistics_; }
 
   std::optional<sim::Refusal> refused_topology(
@@ -331,7 +333,7 @@ class RuleAdapter final : public sim::Rule {
       round_end_;
   sim::VariableSet variables_;
   std::uint32_t period_ = 1;
-  bool decays_parameters_ = false, needs_new_statistics_ = false;
+  bool decays_parameters_ = false, needs_new_statistics_ = false, adapts_by_layer_ = false;
   sim::Mixing mixing_;
   std::vector<std::string> needs_;
   std::array<std::vector<sim::Exchange>, 4> exchanges_;

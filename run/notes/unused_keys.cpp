@@ -348,7 +348,10 @@ class UnusedKeys {
               ? "the algorithm doesn't average gradients, and with optimizer.clip_norm, its update "
                 "waits for the whole gradient"
               : "the algorithm doesn't average gradients, and doesn't gossip each layer right "
-                "after its gradient");
+                "after "
+                "its gradient; for DDP, use \"allreduce\" with average = \"gradients\", and in a "
+                "custom "
+                "rule, set adapts_by_layer");
     if (network.loss.probability == 0)
       add(table,
           {{"loss.kind", is_set(network.loss, &sim::Loss::kind)},
