@@ -86,7 +86,7 @@ class ClientTable {
       const std::string title = bare(text.substr(0, text.find_first_of("([")));
       const auto matches = [&](const char* suffix) {
         const std::string stem = bare(name) + suffix;
-        return title == stem || header == stem + unit || header == stem + "in" + unit;
+        return title == stem || header == stem + unit || header == (stem + "in").append(unit);
       };
       if (std::ranges::none_of(std::array{"", "bandwidth", "speed", "id"}, matches)) continue;
       if (found)

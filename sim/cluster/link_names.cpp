@@ -152,7 +152,7 @@ std::vector<int> links_named(const Fabric& fabric, const std::vector<int>& hosts
                              std::string_view text) {
   LinkFinder finder(fabric, hosts);
   finder.read(without_blanks(text));
-  const std::vector<int> links = finder.links();
+  std::vector<int> links = finder.links();
   for (const int link : links)
     if (link_name(fabric, link) == text || link_name(fabric, link, "-") == text) return {link};
   return links;

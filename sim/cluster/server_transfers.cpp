@@ -48,9 +48,10 @@ void ServerTransfer::add_rest(std::vector<Delay>& delays, base::NodeId node, bas
   base::Time time = begin;
   for (const auto& [cause, duration] : {std::pair(Cause::kLatency, latency),
                                         {Cause::kTransfer, transfer},
-                                        {Cause::kQueueing, queueing}})
-    if ((time += duration) > now)
-      delays.push_back({cause, node, node, std::min(duration, time - now)});
+                                        {Cause::kQueueing, queueing}}) {
+    time += duration;
+    if (time > now) delays.push_back({cause, node, node, std::min(duration, time - now)});
+  }
 }
 
 void ServerTransfer::check_loaded() const {

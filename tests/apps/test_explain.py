@@ -72,7 +72,8 @@ class ClosedForms(Runs):
     def test_one_straggler(self):
         # Its neighbors are always ready, and it waits only for its own messages.
         found = self.explain('cluster.step_time=["10 ms","10 ms","10 ms","50 ms"' + ',"10 ms"' * 4 + "]", what_if=True)
-        expected = {("compute", "node 3"): 1000 * MS, ("latency", "all links"): 40 * MS, ("transfer", "all links"): 20 * MS}
+        expected = {("latency", "all links"): 40 * MS, ("transfer", "all links"): 20 * MS}
+        expected["compute", "node 3"] = 1000 * MS
         self.assertEqual(found["ns"], expected)
         self.assertEqual(found["after"]["node 3 as fast as the fastest"], STEPS * 13 / 1000)
 

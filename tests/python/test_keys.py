@@ -164,7 +164,6 @@ NEEDS: dict[str, dict[str, Any]] = {
     "cluster.participants": {"cluster.clients": 8},
     "run.evaluate_clients": {"cluster.clients": 8, "run.evaluate_local_models": "end"},
     "algorithm.average_buffers": {"batch_norm": True},
-    "cluster.network.bucket": {"algorithm": {"kind": "allreduce", "average": "gradients"}},
     "cluster.network.loss.kind": {"cluster.network.loss.probability": 0.5},
     "cluster.network.loss.timeout": {"cluster.network.loss.probability": 0.5},
     "cluster.network.fabric": FLOWS,
