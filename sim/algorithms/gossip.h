@@ -106,7 +106,9 @@ class Gossip final : public Algorithm {
     resume();
   }
   void prefetch(NodeId node) const override {
-    __builtin_prefetch(&nodes_[static_cast<std::size_t>(node)]);
+    const NodeState& state = nodes_[static_cast<std::size_t>(node)];
+    __builtin_prefetch(&state);
+    __builtin_prefetch(&state + 1);  // it may span two cache lines
     if (fixed_ != nullptr) fixed_->prefetch(node);
   }
 

@@ -32,6 +32,7 @@ Neighbours::Neighbours(const topologies::MixingMatrix& w) {
     first_[i].receiver += first_[i - 1].receiver;
   }
   receivers_.resize(senders_.size());
+  mean_degree_ = senders_.size() / self_weight_.size();
   std::vector<First> next = first_;
   for (NodeId i = 0; i < n; ++i)
     for (const MixingWeight& entry : senders(i))

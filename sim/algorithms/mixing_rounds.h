@@ -59,8 +59,12 @@ class Neighbours {
     return self_weight_[static_cast<std::size_t>(node)];
   }
 
-  void prefetch(base::NodeId node) const {
-    __builtin_prefetch(receivers_.data() + first_[static_cast<std::size_t>(node)].receiver);
+  /// Assumes equal degrees, since reading the node's offset would wait for the memory. Unless it is
+  /// inlined early, g++ 12 drops the call as one without effect.
+  [[gnu::always_inline]] void prefetch(base::NodeId node) const {
+    __builtin_prefetch(first_.data() + node);
+    __builtin_prefetch(first_.data() + node + 1);
+    __builtin_prefetch(receivers_.data() + static_cast<std::size_t>(node) * mean_degree_);
   }
 
  private:
@@ -74,6 +78,7 @@ class Neighbours {
   std::vector<topologies::MixingWeight> senders_;  ///< rows of W without the diagonal
   std::vector<base::NodeId> receivers_;
   std::vector<double> self_weight_;
+  std::size_t mean_degree_ = 0;  ///< rounded down
 };
 
 // Caches the rounds of a non-repeating sequence of mixing matrices while nodes use them.
