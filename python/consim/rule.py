@@ -143,7 +143,7 @@ class Rule:
     fixed_exchanges: bool = False
     decays_parameters: bool = False
     needs_new_statistics: bool = False
-    adapts_by_layer: bool = False
+    adapts_by_layer: bool  # false unless set; a default here would hide a mixin's attribute of that name
 
     def exchanges(self, first: bool, periodic: bool) -> Sequence[Exchange]:
         """Lists the exchanges of a step. It is called once for each combination of arguments, not in every step.

@@ -147,7 +147,7 @@ class RuleAdapter final : public sim::Rule {
     period_ = nb::cast<std::uint32_t>(rule_.attr("period"));
     decays_parameters_ = nb::cast<bool>(rule_.attr("decays_parameters"));
     needs_new_statistics_ = nb::cast<bool>(rule_.attr("needs_new_statistics"));
-    adapts_by_layer_ = rule_.attr("adapts_by_layer").is(nb::bool_(true));  // it may be a variable
+    adapts_by_layer_ = nb::getattr(rule_, "adapts_by_layer", nb::none()).is(nb::bool_(true));
     mixing_ = mixing_of(rule_.attr("mixing"), variables);
     for (nb::handle need : rule_.attr("needs")) {
       const auto name = nb::cast<std::string>(need);
