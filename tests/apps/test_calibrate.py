@@ -84,6 +84,7 @@ class Calibrate(program.ProgramTest):
                     lines.append(f"{value},{json.loads(done.stdout)['simulated_seconds'] / 3}")
                 done = self.run_ok("calibrate", scenario, "--measured", self.measured("\n".join(lines)), "--json")
                 # All steps are equally long, so only the rounding of doubles remains.
+                # Both sides are the same simulation, so only floating-point rounding differs.
                 self.assertLess(max(map(abs, json.loads(done.stdout)["differences"])), 1e-9)
 
     def test_exact_names_of_columns_win(self):

@@ -56,6 +56,7 @@ class Sends(Timed):
     def test_it_costs_the_same_under_every_sharing_and_channels_can_be_declared(self) -> None:
         for sharing in ("none", "nic", "flows"):
             start = 27.4e-6 + 0.8e-6
+            # Each part of a send is rounded to a nanosecond.
             self.assertAlmostEqual(self.send(10, "28 MB", sharing=sharing), start + 1e-3, delta=1e-8)
             for channels, rate in ((1, 14e9), (4, 48e9)):
                 found = self.send(10, "28 MB", sharing=sharing, transport=f"{{channels_per_peer={channels}}}")
@@ -76,6 +77,7 @@ class Tuner(Timed):
         for size in ("19240 B", "1 MB", "30 MB"):
             wan = self.all_reduce(size)
             regions = self.all_reduce(size, link="ethernet-10g", fabric=sites, port="100 Mbit/s")
+            # Each of a few dozen hops is rounded to a nanosecond.
             self.assertAlmostEqual(regions, wan, delta=1e-7)
             for cost in ({"overhead": "1 ms"}, {"host_bandwidth": "50 MB/s"}, {"upload": "50 Mbit/s"}):
                 self.assertGreaterEqual(self.all_reduce(size, **cost), wan, (size, cost))

@@ -134,6 +134,7 @@ class Gallery(unittest.TestCase):
             # In each of the butterfly's two phases, a node prepares its chunks while the earlier ones travel.
             chunks, chunk_ms = nodes - 1, 8 / nodes
             butterfly_ms = 2 * (latency_ms + max(0.1 + chunks * chunk_ms, chunks * 0.1 + chunk_ms))
+            # Times are rounded to nanoseconds, which are 1e-6 ms.
             if latency_ms >= 10 or nodes <= 64:
                 self.assertAlmostEqual(best_ms, butterfly_ms, places=5)
             else:
