@@ -66,10 +66,16 @@ Effect with_seeds(Effect effect, std::size_t seeds, double critical) {
   return effect;
 }
 
-Verdict verdict_within(double mean, double margin, double tolerance) {
-  if (std::abs(mean) + margin <= tolerance) return Verdict::kHarmless;
-  if (mean + margin < 0 && mean < -tolerance) return Verdict::kHarmful;
-  return mean - margin > 0 ? Verdict::kHelpful : Verdict::kUndecided;
+Verdict pooled_verdict(const Effect& effect, double tolerance) {
+  const double low = effect.mean - effect.margin, high = effect.mean + effect.margin;
+  if (low > 0 && high > tolerance) return Verdict::kHelpful;
+  if (low >= -tolerance) return Verdict::kHarmless;
+  return high < 0 && effect.mean < -tolerance ? Verdict::kHarmful : Verdict::kUndecided;
+}
+
+bool is_harmless_only_alone(const Effect& effect, double tolerance) {
+  return pooled_verdict(effect, tolerance) == Verdict::kUndecided &&
+         effect.mean - effect.own_margin >= -tolerance;
 }
 
 }  // namespace
@@ -123,13 +129,12 @@ std::vector<Effect> paired_effects(const std::vector<std::vector<double>>& diffe
 }
 
 double margin_of(const Effect& effect, double tolerance) {
-  const bool is_open = verdict_within(effect.mean, effect.margin, tolerance) == Verdict::kUndecided;
-  return is_open && std::abs(effect.mean) + effect.own_margin <= tolerance ? effect.own_margin
-                                                                           : effect.margin;
+  return is_harmless_only_alone(effect, tolerance) ? effect.own_margin : effect.margin;
 }
 
 Verdict verdict_of(const Effect& effect, double tolerance) {
-  return verdict_within(effect.mean, margin_of(effect, tolerance), tolerance);
+  return is_harmless_only_alone(effect, tolerance) ? Verdict::kHarmless
+                                                   : pooled_verdict(effect, tolerance);
 }
 
 std::optional<std::size_t> seeds_to_decide(const Effect& effect, double tolerance) {

@@ -16,13 +16,13 @@
 // baseline does, since all differences then share its error.
 //
 // Pooling hides that a tightly controlled arm hardly varies. An arm that is undecided therefore
-// gets its own paired t interval at the level 1 − 0.05/m instead, if that lies within the
-// tolerance. Each of the two intervals calls a harmful arm of a phase harmless with a probability
-// of at most 2.5 %.
+// gets its own paired t interval at the level 1 − 0.05/m instead, if that shows it to be harmless.
+// Each of the two intervals calls a harmful arm of a phase harmless with a probability of at most
+// 2.5 %.
 //
-//   harmless    the interval lies within ± tolerance
-//   harmful     otherwise, if it is below 0 and the mean loss exceeds the tolerance
-//   helpful     otherwise, if it is above 0
+//   helpful     the pooled interval is above 0, and reaches beyond the tolerance
+//   harmless    otherwise, if the interval is above −tolerance: a test of non-inferiority
+//   harmful     the interval is below 0, and the mean loss exceeds the tolerance
 //   undecided   in all other cases, and always with one seed
 //
 //   const std::vector<Effect> effects = paired_effects({{-3.1, -2.8, -3.3}, {0.1, -0.2, 0.1}});

@@ -53,7 +53,7 @@ consim_add_module(experiments
     batch/gpu_assignment.h batch/schedule.h batch/shared_folder.h
     compare/compared_runs.h compare/continued_runs.h compare/time_to_target.h
     compare/exports.h compare/grouping.h compare/key_columns.h compare/labels.h compare/run_diff.h study/html_report.h
-    study/answer.h study/design.h study/presentation.h study/study.h
+    study/answer.h study/choice.h study/clock.h study/design.h study/presentation.h study/study.h
   SOURCES
     timing/calibration.cpp timing/measured_steps.cpp timing/nccl_tests.cpp timing/step_profile.cpp
     timing/remedies.cpp timing/suggested_keys.cpp timing/topology_ranking.cpp timing/what_if.cpp
@@ -62,7 +62,8 @@ consim_add_module(experiments
     compare/compared_runs.cpp compare/continued_runs.cpp compare/time_to_target.cpp
     compare/exports.cpp compare/grouping.cpp compare/key_columns.cpp compare/labels.cpp compare/run_diff.cpp
     study/html_report.cpp
-    study/answer.cpp study/design.cpp study/presentation.cpp study/sentences.cpp study/study.cpp
+    study/answer.cpp study/choice.cpp study/clock.cpp study/design.cpp study/presentation.cpp study/sentences.cpp
+    study/study.cpp
   PUBLIC consim::analysis consim::run consim::scenarios
   PRIVATE $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>) # header-only
 consim_former_module(experiments batch)

@@ -183,9 +183,12 @@ void add_question_options(CLI::App& app, StudyCommandOptions& options) {
                  "whether the highest or the lowest metric is best (default: as its name implies)")
       ->check(CLI::IsMember({"highest", "lowest"}));
   app.add_option("--tolerance", question.tolerance,
-                 "largest harmless difference: a number in the metric's units, or a percentage, "
+                 "largest harmless loss: a number in the metric's units, or a percentage, "
                  "which means points of an accuracy and otherwise a share of the baseline's value "
                  "(default: 1%)");
+  app.add_option("--ddp-learning-rate", question.ddp_learning_rate,
+                 "peak learning rate of DistributedDataParallel, if you have tuned it separately "
+                 "(default: the scenario's)");
 }
 
 }  // namespace
@@ -209,9 +212,10 @@ Command study_command(CLI::App& program) {
   app->add_flag("--json", options->json, "print one JSON object");
   app->footer(
       "Compares all-reduce with gossip in one phase at a time, uncontrolled and with consensus\n"
-      "control. It then recommends a schedule, and tests it with fresh seeds. Repeat the command "
-      "to\n"
-      "resume it, to add seeds, or to judge the same runs by another metric or tolerance.\n\n"
+      "control. It then recommends the fastest acceptable schedule, and tests it with fresh "
+      "seeds.\n"
+      "Repeat the command to resume it, to add seeds, or to judge the same runs by another metric\n"
+      "or tolerance.\n\n"
       "Examples:\n"
       "  consim study non-iid-torus -o results/consensus --dry-run\n"
       "  consim study mine.toml -o results/mine --seeds 5 --tolerance 0.5%");

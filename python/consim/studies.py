@@ -29,6 +29,7 @@ _NOT_FOR_STUDIES = {
     "program": "a script has its own communication, which a study can't control; pass model= instead",
 }
 _NUMBERS = ("fraction", "distance", "value", "difference", "low", "high", "train_loss", "rounds", "bytes_sent")
+_SCHEDULE = ["phase", "gossips", "fraction", "distance", "ddp"]
 
 
 class Study:
@@ -40,11 +41,16 @@ class Study:
         summary: The answer in a few sentences.
         caveats: Sentences that limit the answer, such as that it was chosen on the test set.
         baseline_problems: The sentences of the summary that say what is wrong with the all-reduce baseline.
-        tolerance: The largest harmless difference, in the metric's units.
+        tolerance: The largest harmless loss, in the metric's units.
         arms: A row for each arm, with its distance, metric, difference from the baseline, verdict and cost.
         phases: The steps and the estimated critical distance of each phase that was studied.
-        schedule: The recommendation for each phase; empty if the baseline is unusable.
-        confirmation: The rows of all-reduce and of that schedule with fresh seeds; empty if it has no gossip.
+        schedule: The fastest acceptable choice for each phase; empty if the baseline is unusable.
+        seconds: The simulated time of the recommended scenario, or NaN.
+        confirmation: The rows of DDP (or the baseline in its place) and of that schedule with fresh seeds; empty if the
+            schedule has no gossip.
+        rejected: The same rows for a schedule that has failed this test; empty if there is none.
+        all_reduce: The all-reduce algorithm that the times assume, such as "butterfly", or None.
+        other_collectives: The estimated times of DDP and of the fastest acceptable schedule with another all-reduce.
         all_reduce_is_as_fast: Whether the schedule saves at most 1 % of the simulated time, or None if that is unknown.
         recommended: The path of the recommended scenario, or None. Run it with the study's `model`, `optimizer` and
             other objects, which a file can't hold.
@@ -63,11 +69,18 @@ class Study:
         self.tolerance: float = math.nan if found["tolerance"] is None else found["tolerance"]
         self.arms: pandas.DataFrame = _frame(found["arms"])
         self.phases: pandas.DataFrame = pandas.DataFrame(found["phases"]).astype({"critical_distance": float})
-        schedule = pandas.DataFrame(found["schedule"] or [], columns=["phase", "gossips", "fraction", "distance"])
+        schedule = pandas.DataFrame(found["schedule"] or [], columns=_SCHEDULE)
         self.schedule: pandas.DataFrame = schedule.astype({"fraction": float, "distance": float})
-        self.confirmation: pandas.DataFrame = (
-            _frame(found["confirmation"]["arms"]) if found["confirmation"] else self.arms.iloc[:0]
+        self.seconds: float = math.nan if found["seconds"] is None else found["seconds"]
+        confirmation, rejected = (
+            _frame(found[key]["arms"]) if found[key] else self.arms.iloc[:0] for key in ("confirmation", "rejected")
         )
+        self.confirmation: pandas.DataFrame = confirmation
+        self.rejected: pandas.DataFrame = rejected
+        self.all_reduce: str | None = found["all_reduce"]
+        self.other_collectives: pandas.DataFrame = pandas.DataFrame(
+            found["other_collectives"], columns=["collective", "all_reduce", "schedule", "seconds", "ddp_seconds"]
+        ).set_index("collective")
         self.all_reduce_is_as_fast: bool | None = found["all_reduce_is_as_fast"]
         self.recommended: pathlib.Path | None = _existing(folder / "recommended.toml")
         self.figure: pathlib.Path | None = _existing(folder / "study.svg")
@@ -94,9 +107,13 @@ def study(
     metric: str | None = None,
     goal: str | None = None,
     tolerance: float | str = "1%",
+    ddp_learning_rate: float | None = None,
     **arguments: Any,
 ) -> Study:
     """Compares all-reduce with gossip at several consensus distances, one phase at a time, and recommends a schedule.
+
+    The recommendation is the fastest acceptable schedule on the scenario's cluster, and its saving is measured against
+    DistributedDataParallel (DDP).
 
     Call it again to resume it, to add seeds, or to judge the same runs by another metric or tolerance.
 
@@ -111,8 +128,10 @@ def study(
         metric: The quantity to compare, as for `consim.table`, or the name of one of the `metrics`. The default is the
             test accuracy, or else the test BLEU score, the test loss or the training loss.
         goal: "highest" or "lowest", whichever is best. A custom metric needs it.
-        tolerance: The largest harmless difference. A number is in the metric's units, so 0.01 is one point of accuracy.
+        tolerance: The largest harmless loss. A number is in the metric's units, so 0.01 is one point of accuracy.
             A percentage means points of an accuracy, and otherwise a share of the baseline's value.
+        ddp_learning_rate: The peak learning rate of DDP, if you have tuned it separately. It acts like
+            `optimizer.learning_rate.peak`, which is its default.
         **arguments: The arguments of `consim.sweep`, such as `model`, `loss`, `train`, `test`, `set` and `executor`,
             except for `axes`, `tune` and `program`.
 
@@ -133,6 +152,8 @@ def study(
     options = _engine.StudyOptions()
     options.has_local_tests = given["local_test"] is not None
     options.has_own_optimizer = given["optimizer"] is not None
+    if ddp_learning_rate is not None and callable(given["optimizer"]):
+        _require_rate(given["optimizer"])
     if phases is not None and not (phases := _listed(phases)):
         raise _engine.InputError("phases: the list is empty; expected at least one phase, or None for all")
     for name, value, expected in (
@@ -143,6 +164,7 @@ def study(
         ("metric", metric_names.as_quantity(metric, names) if isinstance(metric, str) else metric or "", "a name"),
         ("goal", goal or "", '"highest" or "lowest"'),
         ("tolerance", str(tolerance), "a number"),
+        ("ddp_learning_rate", ddp_learning_rate, "a number"),
     ):
         try:
             setattr(options, name, value)
@@ -174,6 +196,16 @@ def _sweep_arguments(
     return dict(bound.arguments)
 
 
+def _require_rate(optimizer: Any) -> None:
+    from consim._updates import recipe
+
+    if not recipe.takes_rate(optimizer):
+        raise _engine.InputError(
+            "ddp_learning_rate: optimizer= sets its own learning rate; give that function a parameter named lr, "
+            "without a default"
+        )
+
+
 def _plan(given: Mapping[str, Any], options: _engine.StudyOptions, folder: pathlib.Path) -> _engine.Study:
     source, file = runs.read(given["scenario"])
     text = source if isinstance(source, str) else _engine.toml(source)
@@ -189,7 +221,8 @@ def _listed(values: Any) -> list[Any]:
 def _frame(arms: list[dict[str, Any]]) -> pandas.DataFrame:
     import pandas
 
-    types = {**dict.fromkeys([*_NUMBERS, "simulated_seconds"], "float64"), "phase": "Int64", "seeds_to_decide": "Int64"}
+    numbers = [*_NUMBERS, "simulated_seconds", "distance_after_mixing"]
+    types = {**dict.fromkeys(numbers, "float64"), "phase": "Int64", "seeds_to_decide": "Int64"}
     return pandas.DataFrame(arms).astype(types).set_index("name")
 
 

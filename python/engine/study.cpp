@@ -1,5 +1,6 @@
 #include "python/engine/study.h"
 
+#include <nanobind/stl/optional.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
@@ -41,6 +42,7 @@ void bind_study_options(nb::module_& module) {
       .def_rw("metric", &StudyOptions::metric)
       .def_rw("has_local_tests", &StudyOptions::has_local_tests)
       .def_rw("has_own_optimizer", &StudyOptions::has_own_optimizer)
+      .def_rw("ddp_learning_rate", &StudyOptions::ddp_learning_rate)
       .def_rw("goal", &StudyOptions::goal)
       .def_rw("tolerance", &StudyOptions::tolerance);
 }

@@ -9,10 +9,11 @@
 #include <utility>
 
 #include "analysis/training_faults.h"
-#include "base/c_locale.h"
 #include "base/errors.h"
 #include "base/joined.h"
 #include "run/resume/numerics.h"
+#include "run/study/choice.h"
+#include "run/study/clock.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {
@@ -65,54 +66,74 @@ double median_critical_distance(const ResultFile& file, std::size_t phase) {
   return (values[(values.size() - 1) / 2] + values[values.size() / 2]) / 2;
 }
 
-// Returns the numbers of a single run, as an arm with one seed.
-StudyArm measure(const ResultFile& file, const analysis::Quantity& metric,
-                 std::optional<std::size_t> phase) {
-  StudyArm run{.name = {},
-               .value = quantity_of(file, metric).value_or(kNone),
-               .train_loss = final_value(file, "evaluations/train_loss"),
-               .bytes_sent = final_value(file, "phases/bytes_sent:sum"),
-               .simulated_seconds = file.summary.totals.simulated_seconds};
-  if (!phase) return run;
-  run.distance = file.phases.at(*phase).max_consensus_distance_after_mixing;
-  run.rounds = file.phases.at(*phase).mean_rounds;
-  run.critical_distance = median_critical_distance(file, *phase);
-  return run;
-}
-
-// Reads one arm, a file at a time. The means cover the seeds that `baseline` has a value for, or
-// without a baseline those that are complete.
-StudyArm read_arm(Paths paths, const analysis::Quantity& metric, const StudyArm* baseline,
-                  std::optional<std::size_t> phase = {}) {
-  const std::string stem = paths.front().stem().string();
-  StudyArm arm{.name = stem.substr(0, stem.rfind(",seed="))};
-  std::vector<StudyArm> runs;
-  for (const fs::path& path : paths) {
-    const bool counts = baseline == nullptr || std::isfinite(baseline->values[arm.values.size()]);
-    const std::optional<ResultFile> file = read_if_present(path);
-    std::string status = status_of(file);
-    StudyArm run = status.empty() ? measure(*file, metric, phase) : StudyArm{};
-    if (status.empty() && !std::isfinite(run.value))
-      status = target_of(metric) ? kMissed : "no value";
-    if (status.empty() && run.rounds == 0) {  // its period is longer than the phase
-      status = "never gossiped";
-      run = {};
-    }
-    arm.values.push_back(run.value);
-    if (counts && (status.empty() || baseline != nullptr)) runs.push_back(run);
-    if (!counts || status.empty() || is_defeat(arm.status)) continue;
-    arm.status = status;
-    arm.reason = file ? file->summary.reason : "";
-  }
-  for (const auto number : {&StudyArm::value, &StudyArm::train_loss, &StudyArm::bytes_sent,
-                            &StudyArm::simulated_seconds, &StudyArm::distance, &StudyArm::rounds,
-                            &StudyArm::critical_distance}) {
+// Sets the numbers of an arm to the means of its runs.
+void average(const std::vector<StudyArm>& runs, StudyArm& arm) {
+  const auto count = static_cast<double>(runs.size());
+  for (const auto number :
+       {&StudyArm::value, &StudyArm::train_loss, &StudyArm::bytes_sent,
+        &StudyArm::simulated_seconds, &StudyArm::distance, &StudyArm::distance_after_mixing,
+        &StudyArm::rounds, &StudyArm::critical_distance}) {
     double sum = 0;
     for (const StudyArm& run : runs) sum += run.*number;
-    arm.*number = runs.empty() ? kNone : sum / static_cast<double>(runs.size());
+    arm.*number = runs.empty() ? kNone : sum / count;
   }
-  return arm;
+  if (!std::isfinite(arm.simulated_seconds)) return;
+  arm.first_seconds = runs.front().simulated_seconds;
+  arm.phase_seconds.resize(runs.front().phase_seconds.size());
+  for (const StudyArm& run : runs)
+    for (std::size_t i = 0; i < arm.phase_seconds.size(); ++i)
+      arm.phase_seconds[i] += run.phase_seconds.at(i) / count;
 }
+
+struct ArmReader {
+  analysis::Quantity metric;
+  StudyClock clock;
+
+  // Returns the numbers of a single run, as an arm with one seed.
+  StudyArm measure(const ResultFile& file, std::optional<std::size_t> phase) {
+    const PhaseTimes times = clock.times_of(file);
+    StudyArm run{.name = {},
+                 .value = quantity_of(file, metric).value_or(kNone),
+                 .train_loss = final_value(file, "evaluations/train_loss"),
+                 .bytes_sent = final_value(file, "phases/bytes_sent:sum"),
+                 .simulated_seconds = times.total,
+                 .phase_seconds = times.phases};
+    if (!phase) return run;
+    const results::PhaseRow& row = file.phases.at(*phase);
+    run.distance = row.max_consensus_distance;
+    run.distance_after_mixing = row.max_consensus_distance_after_mixing;
+    run.rounds = row.mean_rounds;
+    run.critical_distance = median_critical_distance(file, *phase);
+    return run;
+  }
+
+  // Reads one arm, a file at a time. The means cover the seeds that `baseline` has a value for, or
+  // without a baseline those that are complete.
+  StudyArm read(Paths paths, const StudyArm* baseline, std::optional<std::size_t> phase = {}) {
+    const std::string stem = paths.front().stem().string();
+    StudyArm arm{.name = stem.substr(0, stem.rfind(",seed=")), .first_result = paths.front()};
+    std::vector<StudyArm> runs;
+    for (const fs::path& path : paths) {
+      const bool counts = baseline == nullptr || std::isfinite(baseline->values[arm.values.size()]);
+      const std::optional<ResultFile> file = read_if_present(path);
+      std::string status = status_of(file);
+      StudyArm run = status.empty() ? measure(*file, phase) : StudyArm{};
+      if (status.empty() && !std::isfinite(run.value))
+        status = target_of(metric) ? kMissed : "no value";
+      if (status.empty() && run.rounds == 0) {  // its period is longer than the phase
+        status = "never gossiped";
+        run = {};
+      }
+      arm.values.push_back(run.value);
+      if (counts && (status.empty() || baseline != nullptr)) runs.push_back(run);
+      if (!counts || status.empty() || is_defeat(arm.status)) continue;
+      arm.status = status;
+      arm.reason = file ? file->summary.reason : "";
+    }
+    average(runs, arm);
+    return arm;
+  }
+};
 
 // Gives verdicts to arms that are tested together.
 void judge(std::span<StudyArm> arms, const StudyArm& baseline, const StudyAnswer& answer) {
@@ -202,18 +223,29 @@ bool check_baseline(const StudyDesign& design, Paths paths, const std::vector<st
   return incomplete.empty() && at_chance.empty() && stuck.empty();
 }
 
-// The target is the fraction of the mean Ξ_max, to three digits, so that it needs no reference run.
-PhaseSchedule schedule_of(const StudyDesign& design, const std::vector<PhaseAnswer>& phases) {
-  PhaseSchedule schedule;
-  for (std::size_t i = 0; i < design.baseline.phase.size(); ++i) schedule.push_back({i});
-  for (const PhaseAnswer& phase : phases) {
-    const StudyArm* arm = phase.chosen();
-    if (arm == nullptr) continue;
-    ScheduledPhase& choice = schedule[phase.index] = {phase.index, true, arm->fraction};
-    if (arm->fraction)
-      choice.distance = base::rounded(*arm->fraction * phase.arms.front().distance, 3);
+// If DDP beats the baseline, matching the baseline isn't enough, so the arms are tested against it.
+void compare_with_ddp(const StudyDesign& design, StudyAnswer& answer) {
+  StudyArm& ddp = *answer.gradients;
+  judge({&ddp, 1}, answer.baseline, answer);
+  const bool differs = !design.ddp_differences.empty();  // otherwise only its rounding does
+  answer.is_ddp_usable = std::isfinite(ddp.value) && !(differs && ddp.verdict == Verdict::kHarmful);
+  answer.is_ddp_better = differs && answer.gain_of(ddp) > answer.tolerance;
+  if (!answer.is_ddp_better || !answer.baseline.status.empty()) return;
+  for (PhaseAnswer& phase : answer.phases) {
+    std::vector<StudyArm> again = phase.arms;
+    judge(again, ddp, answer);
+    for (std::size_t k = 0; k < again.size(); ++k)
+      phase.arms[k].trails_ddp = !again[k].is_acceptable();
   }
-  return schedule;
+}
+
+// Returns whether the fresh seeds speak against the schedule. Merely being undecided doesn't.
+bool has_failed(const Confirmation& fresh, const StudyAnswer& answer, const StudyArm& fallback) {
+  const StudyArm &own = fresh.schedule, &rival = fresh.baseline;
+  return !own.status.empty() || -answer.gain_of(own) > answer.tolerance ||
+         own.simulated_seconds >= rival.simulated_seconds ||
+         own.first_seconds >= rival.first_seconds ||
+         (fallback.name != rival.name && own.simulated_seconds >= fallback.simulated_seconds);
 }
 
 std::string samples_of(const analysis::Quantity& metric, const StudyDesign& design) {
@@ -238,7 +270,7 @@ void note_mixed_numerics(Paths paths, std::vector<std::string>& notes) {
 
 }  // namespace
 
-const StudyArm* PhaseAnswer::chosen() const {
+const StudyArm* PhaseAnswer::loosest() const {
   const auto found = std::ranges::find_if(arms, &StudyArm::is_acceptable);
   return found == arms.end() ? nullptr : &*found;
 }
@@ -249,8 +281,9 @@ double PhaseAnswer::critical_distance() const {
   return kNone;
 }
 
-bool StudyAnswer::gossips() const {
-  return std::ranges::any_of(schedule, &ScheduledPhase::gossips);
+const StudyArm& StudyAnswer::recommended() const {
+  if (confirmation) return confirmation->schedule;
+  return schedule.front().is_ddp ? *gradients : baseline;
 }
 
 StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>& results) {
@@ -263,7 +296,8 @@ StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>&
   StudyAnswer answer{.metric = metric_of(options, example), .seeds = seeds};
   answer.is_highest_best = options.goal.empty() ? better(answer.metric) == analysis::Better::kMore
                                                 : options.goal == "highest";
-  answer.baseline = read_arm(paths_of(0), answer.metric, nullptr);
+  ArmReader reader{answer.metric, StudyClock(design)};
+  answer.baseline = reader.read(paths_of(0), nullptr);
   const bool is_relative = design.tolerance.is_percentage && !is_fraction(answer.metric);
   answer.tolerance = design.tolerance.value * (is_relative ? std::abs(answer.baseline.value) : 1);
   std::size_t next = 1;
@@ -274,35 +308,46 @@ StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>&
       phase.end = example->phases.at(phase.index).end;
     }
     for (std::size_t k = 0; k <= options.fractions.size(); ++k) {
-      phase.arms.push_back(
-          read_arm(paths_of(next++), answer.metric, &answer.baseline, phase.index));
+      phase.arms.push_back(reader.read(paths_of(next++), &answer.baseline, phase.index));
       if (k > 0) phase.arms.back().fraction = options.fractions[k - 1];
     }
     judge(phase.arms, answer.baseline, answer);
   }
-  if (check_baseline(design, paths_of(0), seeds, answer.baseline, answer.baseline_problems))
-    answer.schedule = schedule_of(design, answer.phases);
   answer.samples = samples_of(answer.metric, design);
-  if (design.compares_gradients) {
-    answer.gradients = read_arm(paths_of(next), answer.metric, &answer.baseline);
-    judge({&*answer.gradients, 1}, answer.baseline, answer);
+  if (!design.ddp_arm.empty()) {
+    answer.gradients = reader.read(paths_of(next), &answer.baseline);
+    compare_with_ddp(design, answer);
+  }
+  if (example) answer.collective = collective_of(design, *example);
+  if (check_baseline(design, paths_of(0), seeds, answer.baseline, answer.baseline_problems)) {
+    answer.schedule = fastest_schedule(answer, design).schedule;
+    answer.other_collectives = other_collectives(answer, design, reader.clock);
   }
   note_mixed_numerics(results, answer.notes);
+  reader.clock.add_notes(answer.notes);
   return answer;
 }
 
 void confirm(StudyAnswer& answer, const StudyDesign& design, const std::vector<fs::path>& results) {
   const std::vector<std::uint64_t> seeds = design.seeds(kFreshSeedOffset);
   const Paths first = Paths(results).first(seeds.size());
-  Confirmation made{seeds, read_arm(first, answer.metric, nullptr), {}};
-  made.schedule = read_arm(Paths(results).last(seeds.size()), answer.metric, &made.baseline);
+  ArmReader reader{answer.metric, StudyClock(design)};
+  Confirmation made{seeds, answer.schedule, reader.read(first, nullptr), {}};
+  made.schedule = reader.read(Paths(results).last(seeds.size()), &made.baseline);
   judge({&made.schedule, 1}, made.baseline, answer);
   if (!check_baseline(design, first, seeds, made.baseline, answer.baseline_problems)) {
     made.schedule.verdict = Verdict::kUndecided;
     made.schedule.seeds_to_decide.reset();
     made.schedule.status = "unusable baseline";
   }
-  answer.confirmation = std::move(made);
+  reader.clock.add_notes(answer.notes);
+  answer.schedule = fastest_without_gossip(answer, design).schedule;
+  if (has_failed(made, answer, answer.recommended())) {
+    answer.rejected = std::move(made);
+  } else {
+    answer.schedule = made.tested;
+    answer.confirmation = std::move(made);
+  }
 }
 
 }  // namespace consim::run

@@ -1,7 +1,7 @@
-// Reads the results of a study, gives each arm a verdict, and chooses a schedule.
+// Reads the results of a study, gives each arm a verdict, and chooses a schedule (choice.h).
 //
 //   StudyAnswer answer = answer_study(design, results_of(sweep_text(design, …)));
-//   if (answer.gossips()) confirm(answer, design, results_of(confirmation_text(design, …)));
+//   if (gossips(answer.schedule)) confirm(answer, design, results_of(confirmation_text(design, …)));
 //
 // Arms are paired with the baseline by seed, and the arms of a phase are tested together
 // (analysis/verdict.h). Only the seeds whose baseline is complete count. An arm that diverges with
@@ -33,13 +33,18 @@ struct StudyArm {
   std::vector<double> values = {};  ///< the metric, by seed
   double value = results::kNone, train_loss = results::kNone;
   double bytes_sent = results::kNone, simulated_seconds = results::kNone;  ///< in the whole run
-  /// The largest consensus distance after mixing, the gossip rounds per step, and the median
-  /// estimate of the critical distance, all in the arm's phase.
-  double distance = results::kNone, rounds = results::kNone, critical_distance = results::kNone;
+  /// The largest consensus distance at the end of a step and right after mixing, the gossip rounds
+  /// per step, and the median estimate of the critical distance, all in the arm's phase.
+  double distance = results::kNone, distance_after_mixing = results::kNone;
+  double rounds = results::kNone, critical_distance = results::kNone;
+  std::vector<double> phase_seconds = {};  ///< the parts of simulated_seconds
+  std::filesystem::path first_result = {};
+  double first_seconds = results::kNone;  ///< the simulated time of that run
   /// The metric minus the baseline's, and half the width of its interval.
   double difference = results::kNone, margin = results::kNone;
   analysis::Verdict verdict = analysis::Verdict::kUndecided;
   std::optional<std::size_t> seeds_to_decide = {};
+  bool trails_ddp = false;  ///< DDP beats the baseline, and this arm wasn't shown to match it
 
   bool is_acceptable() const {
     return verdict == analysis::Verdict::kHarmless || verdict == analysis::Verdict::kHelpful;
@@ -52,15 +57,24 @@ struct PhaseAnswer {
   std::vector<StudyArm> arms = {};  ///< from the loosest to the tightest
 
   /// Returns the loosest arm that is harmless or helpful, or null.
-  const StudyArm* chosen() const;
+  const StudyArm* loosest() const;
   /// Returns the estimate of the tightest arm that has one, which is closest to all-reduce, or NaN.
   double critical_distance() const;
 };
 
-/// The recommended schedule against all-reduce, with seeds that had no part in choosing it.
+/// A schedule against DDP or the baseline, with seeds that had no part in choosing it.
 struct Confirmation {
   std::vector<std::uint64_t> seeds;
+  PhaseSchedule tested;
   StudyArm baseline, schedule;  ///< the schedule is undecided if this baseline is unusable
+};
+
+/// The fastest acceptable schedule if the cluster had another all-reduce.
+struct OtherCollective {
+  sim::AllReduce kind = sim::AllReduce::kNccl;
+  std::string algorithm;  ///< the one that `kind` comes to, such as "butterfly"
+  PhaseSchedule schedule;
+  double seconds = 0, ddp_seconds = 0;  ///< estimated from the first seed of the arms
 };
 
 struct StudyAnswer {
@@ -72,13 +86,26 @@ struct StudyAnswer {
   std::vector<std::string> baseline_problems = {};  ///< sentences
   std::vector<PhaseAnswer> phases = {};
   PhaseSchedule schedule = {};  ///< has all phases of the run; empty if the baseline is unusable
-  std::optional<Confirmation> confirmation = {};
+  std::optional<Confirmation> confirmation = {};  ///< of `schedule`, if that has gossip
+  std::optional<Confirmation> rejected = {};      ///< of a schedule that has failed this test
+  std::string collective = {};  ///< the all-reduce that was timed, such as "butterfly" or "server"
+  std::vector<OtherCollective> other_collectives = {};
   std::string samples = {};  ///< the metric's: "test", "validation", "local_test" or ""
   std::optional<StudyArm> gradients = {};  ///< the arm all-reduce-gradients, if the study has it
   std::vector<std::string> notes = {};     ///< on the results, such as mixed numerics
 
-  /// Returns whether the schedule has gossip in any phase.
-  bool gossips() const;
+  bool is_ddp_better = false;  ///< it beats the baseline by more than the tolerance on average
+  bool is_ddp_usable = false;  ///< it has a complete arm that isn't harmful, and so is the rival
+
+  /// Returns how much better an arm is than the one that it was compared with.
+  double gain_of(const StudyArm& arm) const {
+    return is_highest_best ? arm.difference : -arm.difference;
+  }
+  /// Returns the arm against which savings are measured: DDP, or the baseline in its place.
+  const StudyArm& ddp() const { return is_ddp_usable ? *gradients : baseline; }
+  /// Returns the runs of the recommended schedule. Requires one, and its confirmation if it
+  /// gossips.
+  const StudyArm& recommended() const;
 };
 
 /// `results` has the paths of the points of sweep_text(), which need not exist. Throws InputError
@@ -86,7 +113,9 @@ struct StudyAnswer {
 StudyAnswer answer_study(const StudyDesign& design,
                          const std::vector<std::filesystem::path>& results);
 
-/// Adds the confirmation. `results` has the paths of the points of confirmation_text().
+/// Adds the confirmation. `results` has the paths of the points of confirmation_text(). If the
+/// schedule fails, loses more than the tolerance on average, or saves no time, it is rejected, and
+/// the fastest acceptable one without gossip takes its place.
 void confirm(StudyAnswer& answer, const StudyDesign& design,
              const std::vector<std::filesystem::path>& results);
 

@@ -268,8 +268,51 @@ std::string algorithm_line(const Scenario& scenario, std::size_t phase) {
 }
 
 std::string sweep_head(const std::string& base, const std::vector<std::uint64_t>& seeds) {
-  return fmt::format("base = \"{}\"\n\n[axes]\nseed = [{}]\n\n[[arms]]\nname = \"all-reduce\"\n",
-                     base, base::joined(seeds, ", "));
+  return fmt::format("base = \"{}\"\n\n[axes]\nseed = [{}]\n", base, base::joined(seeds, ", "));
+}
+
+// Returns an arm that has the algorithms of this scenario.
+std::string arm_table(const StudyDesign& design, const std::string& name,
+                      const Scenario& scenario) {
+  std::string text = fmt::format("\n[[arms]]\nname = \"{}\"\n", name);
+  for (std::size_t i = 0; i < scenario.phase.size(); ++i)
+    if (scenario.phase[i] != design.baseline.phase[i]) text += algorithm_line(scenario, i);
+  return text;
+}
+
+// The learning rate is an axis, so that each one has its own result files.
+std::string ddp_table(const StudyDesign& design) {
+  const Scenario ddp = scheduled(design, without_gossip(design, true));
+  std::string text = arm_table(design, design.ddp_arm, ddp);
+  if (ddp.optimizer.clip_after_average) text += "set.optimizer.clip_after_average = true\n";
+  if (const auto rate = design.options.ddp_learning_rate)
+    text += fmt::format("axes.optimizer.learning_rate.peak = [{}]\n", *rate);
+  return text;
+}
+
+void check_ddp_learning_rate(const Scenario& scenario, const StudyOptions& options) {
+  if (!options.ddp_learning_rate) return;
+  const char* name = options.prefix.empty() ? "ddp_learning_rate" : "ddp-learning-rate";
+  if (const double rate = *options.ddp_learning_rate; !(rate > 0 && std::isfinite(rate)))
+    reject(options, name, fmt::format("found {}", rate), "expected a positive number");
+  for (const scenarios::Phase& phase : scenario.phase)
+    if (phase.optimizer && phase.optimizer->learning_rate)
+      reject(options, name, "wouldn't apply to the phases that have their own learning rate",
+             "give these phases a learning_rate_factor instead");
+}
+
+std::vector<std::string> ddp_differences(const StudyDesign& design) {
+  const scenarios::OptimizerConfig& optimizer = design.baseline.optimizer;
+  std::vector<std::string> causes;
+  if (std::ranges::any_of(design.baseline.phase,
+                          [](const auto& one) { return !one.algorithm->control.none(); }))
+    causes.emplace_back("the algorithm's own update rule");
+  if (design.options.has_own_optimizer || !std::holds_alternative<sim::Sgd>(optimizer.rule))
+    causes.emplace_back("the nodes' separate optimizers");
+  if (optimizer.clip_norm > 0) causes.emplace_back("the clipping of each node's own gradient");
+  if (const auto rate = design.options.ddp_learning_rate)
+    causes.push_back(fmt::format("DDP's own learning rate of {}", *rate));
+  return causes;
 }
 
 }  // namespace
@@ -296,6 +339,10 @@ std::vector<std::uint64_t> StudyDesign::seeds(std::uint64_t offset) const {
   return all;
 }
 
+bool StudyDesign::has_ddp_phases() const {
+  return baseline.optimizer.clip_norm == 0 && !options.ddp_learning_rate;
+}
+
 StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
   const Scenario& scenario = subject.scenario;
   require_whole_training(scenario);
@@ -305,6 +352,7 @@ StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
   if (options.seeds < 1 || options.seeds > kMaxStudySeeds)
     reject(options, "seeds", fmt::format("found {}", options.seeds),
            fmt::format("expected a number of seeds from 1 to {}", kMaxStudySeeds));
+  check_ddp_learning_rate(scenario, options);
   StudyDesign design{options, parse_tolerance(options), scenario, {}};
   check_metric(options, design.tolerance, scenario);
   Scenario& baseline = design.baseline;
@@ -318,16 +366,16 @@ StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
       ++control.max_rounds;
   baseline.algorithm = {};  // runs share a phase only if they differ in [[phase]] alone
   baseline.output.path.reset();
+  baseline.optimizer.clip_after_average = false;  // only DDP has a mean gradient
   baseline.run.rounds = baseline.run.evaluate_every_rounds = std::nullopt;  // their steps remain
   scenarios::NetworkConfig& network = baseline.cluster.network;
   if (!subject.names_collective && !network.server_bandwidth &&
       !std::holds_alternative<sim::StoreFabric>(network.fabric))
     network.collective = sim::AllReduce::kFastest;
   select_phases(scenario, design);
-  design.compares_gradients =
-      (options.has_own_optimizer || !std::holds_alternative<sim::Sgd>(scenario.optimizer.rule)) &&
-      std::ranges::all_of(baseline.phase,
-                          [](const auto& one) { return one.algorithm->control.none(); });
+  design.ddp_differences = ddp_differences(design);
+  if (!design.ddp_differences.empty() || network.bucket.count > 0)
+    design.ddp_arm = "all-reduce-gradients";
   check_arms(design);
   add_notes(subject, design);
   return design;
@@ -336,46 +384,62 @@ StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
 std::string sweep_text(const StudyDesign& design, const std::string& base) {
   const std::vector<double>& fractions = design.options.fractions;
   std::string text = sweep_head(base, design.seeds());
+  text += arm_table(design, "all-reduce", design.baseline);
   for (const StudiedPhase& phase : design.phases) {
-    const std::string free = fmt::format("phase-{}-uncontrolled", phase.index);
-    text += fmt::format("\n[[arms]]\nname = \"{}\"\n", free);
-    text += algorithm_line(with_gossip(design.baseline, phase, sim::NoControl{}), phase.index);
+    const std::string name = fmt::format("phase-{}", phase.index), free = name + "-uncontrolled";
+    text += arm_table(design, free, with_gossip(design.baseline, phase, sim::NoControl{}));
     if (fractions.empty()) continue;
     const sim::FractionOfMax target{fractions.front(),
                                     std::string(sim::FractionOfMax::kArm) + free};
-    text += fmt::format("\n[[arms]]\nname = \"phase-{}\"\n", phase.index);
-    text += algorithm_line(with_gossip(design.baseline, phase, target), phase.index);
+    text += arm_table(design, name, with_gossip(design.baseline, phase, target));
     text += fmt::format("axes.phase.{}.algorithm.control.fraction = [{}]\n", phase.index,
                         base::joined(fractions, ", "));
   }
-  if (!design.compares_gradients) return text;
-  text += "\n[[arms]]\nname = \"all-reduce-gradients\"\n";
+  return design.ddp_arm.empty() ? text : text + ddp_table(design);
+}
+
+PhaseSchedule without_gossip(const StudyDesign& design, bool is_ddp) {
+  PhaseSchedule schedule;
   for (std::size_t i = 0; i < design.baseline.phase.size(); ++i)
-    text += fmt::format("set.phase.{}.algorithm.average = \"gradients\"\n", i);
-  return text;
+    schedule.push_back({.index = i, .is_ddp = is_ddp});
+  return schedule;
+}
+
+bool gossips(const PhaseSchedule& schedule) {
+  return std::ranges::any_of(schedule, &ScheduledPhase::gossips);
 }
 
 Scenario scheduled(const StudyDesign& design, const PhaseSchedule& schedule) {
-  Scenario scenario = without_restarts(design.baseline);
+  Scenario scenario = gossips(schedule) ? without_restarts(design.baseline) : design.baseline;
   scenario.name = "recommended";
+  if (gossips(schedule)) scenario.seed += kFreshSeedOffset;
+  for (const ScheduledPhase& choice : schedule)
+    if (choice.is_ddp)
+      scenario.phase[choice.index].algorithm =
+          AlgorithmConfig{.rule = sim::Centralized::Config{sim::Centralized::Average::kGradients}};
   for (const StudiedPhase& phase : design.phases)
     if (const ScheduledPhase& choice = schedule.at(phase.index); choice.distance)
       scenario = with_gossip(std::move(scenario), phase, sim::TargetDistance{*choice.distance});
     else if (choice.gossips)
       scenario = with_gossip(std::move(scenario), phase, sim::NoControl{});
+  if (!std::ranges::all_of(schedule, &ScheduledPhase::is_ddp)) return scenario;
+  scenarios::OptimizerConfig& optimizer = scenario.optimizer;
+  optimizer.clip_after_average = optimizer.clip_norm > 0;
+  if (const auto rate = design.options.ddp_learning_rate) optimizer.learning_rate.peak = *rate;
   return scenario;
 }
 
 std::string confirmation_text(const StudyDesign& design, const PhaseSchedule& schedule,
-                              const std::string& base) {
-  std::string text = sweep_head(base, design.seeds(kFreshSeedOffset));
+                              bool against_ddp, const std::string& base) {
   std::uint32_t hash = 2166136261U;  // FNV-1a
-  for (const ScheduledPhase& phase : schedule) {
-    text += algorithm_line(without_restarts(design.baseline), phase.index);
-    for (const char c : fmt::format("{} {};", phase.gossips, phase.distance.value_or(0)))
+  for (const ScheduledPhase& phase : schedule)
+    for (const char c : fmt::format("{} {}{};", phase.gossips, phase.distance.value_or(0),
+                                    phase.is_ddp ? " ddp" : ""))
       hash = (hash ^ static_cast<unsigned char>(c)) * 16777619U;
-  }
-  return text + fmt::format("\n[[arms]]\nname = \"recommended-{:08x}\"\n", hash);
+  return sweep_head(base, design.seeds(kFreshSeedOffset)) +
+         (against_ddp ? ddp_table(design)
+                      : arm_table(design, "all-reduce", without_restarts(design.baseline))) +
+         arm_table(design, fmt::format("recommended-{:08x}", hash), scheduled(design, schedule));
 }
 
 }  // namespace consim::run

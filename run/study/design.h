@@ -7,12 +7,15 @@
 //   all-reduce                the baseline
 //   phase-K-uncontrolled      gossip in phase K, whose largest consensus distance is Ξ_max
 //   phase-K,fraction=F        the same, with the distance held at or below F · Ξ_max
-//   all-reduce-gradients      DistributedDataParallel, if it may differ from the baseline of D-SGD
+//   all-reduce-gradients      DistributedDataParallel (DDP), if it differs from the baseline
 //
 // For D-SGD, the baseline is all-reduce SGD that averages parameters, which is its limit at
 // distance 0 for any optimizer. Any other algorithm may have momentum or local steps of its own,
 // which aren't effects of consensus, so it is its own baseline, with an all-reduce in place of
 // gossip. That is the cluster's fastest all-reduce, unless the scenario names one.
+//
+// DDP averages gradients, clips their mean, and overlaps with the backward pass if the scenario has
+// buckets. With plain SGD and without buckets, the baseline stands for it.
 //
 //   const StudyDesign design = design_study(load_study_subject("ring.toml", {}), {.seeds = 5});
 //   load_sweep({.text = sweep_text(design, "b.toml"), .base_text = to_toml(design.baseline), …});
@@ -46,6 +49,7 @@ struct StudyOptions {
   /// A number in the metric's units, or a percentage: points of an accuracy, or else a share of the
   /// baseline's value.
   std::string tolerance = "1%";
+  std::optional<double> ddp_learning_rate = {};  ///< the peak; by default, the scenario's
   bool has_local_tests = false;    ///< whether the caller gives each node its own test set
   bool has_own_optimizer = false;  ///< whether the caller replaces the scenario's optimizer
   std::string prefix = {};         ///< precedes the name of an option in messages, such as "--"
@@ -78,10 +82,14 @@ struct StudyDesign {
   Tolerance tolerance;
   scenarios::Scenario baseline;  ///< has at least one [[phase]], and exact averages in each
   std::vector<StudiedPhase> phases;
-  bool compares_gradients = false;      ///< whether the arm all-reduce-gradients is run
+  /// Why DDP may learn differently from the baseline, such as "the nodes' separate optimizers".
+  std::vector<std::string> ddp_differences = {};
+  std::string ddp_arm = {};             ///< the name of its arm; empty if it has none
   std::vector<std::string> notes = {};  ///< the choices that were made for the user
 
   std::vector<std::uint64_t> seeds(std::uint64_t offset = 0) const;
+  /// Returns whether DDP differs from the baseline only in [[phase]], so that a run can mix them.
+  bool has_ddp_phases() const;
 };
 
 /// Throws InputError for invalid options, and with the cause if the consensus distance of the
@@ -98,15 +106,22 @@ struct ScheduledPhase {
   std::size_t index = 0;
   bool gossips = false;
   std::optional<double> fraction = {}, distance = {};  ///< the target, if gossip is controlled
+  bool is_ddp = false;  ///< without gossip: DDP instead of the baseline's all-reduce
+  bool operator==(const ScheduledPhase&) const = default;
 };
 using PhaseSchedule = std::vector<ScheduledPhase>;
 
-/// Returns the baseline with gossip in the phases that the schedule gives it.
+/// Returns the schedule that is DDP throughout, or else the baseline.
+PhaseSchedule without_gossip(const StudyDesign& design, bool is_ddp);
+bool gossips(const PhaseSchedule& schedule);
+
+/// Returns the scenario that follows the schedule. Its seed is the first one with which the study
+/// runs that schedule.
 scenarios::Scenario scheduled(const StudyDesign& design, const PhaseSchedule& schedule);
 
-/// Returns a sweep with fresh seeds, whose points are those of all-reduce and then those of the
-/// schedule. `base` names the file of scheduled(). Each schedule has its own result files.
+/// Returns a sweep with fresh seeds, whose points are those of DDP or else of the baseline, and
+/// then those of the schedule. Each schedule has its own result files.
 std::string confirmation_text(const StudyDesign& design, const PhaseSchedule& schedule,
-                              const std::string& base);
+                              bool against_ddp, const std::string& base);
 
 }  // namespace consim::run

@@ -62,6 +62,15 @@ analysis::Curve curve_of(const PhaseAnswer& phase, double factor) {
   return curve;
 }
 
+// DDP has no distance, so its line spans those of the gossip.
+analysis::Curve ddp_curve(const StudyArm& ddp, const analysis::Curve& gossip, double factor) {
+  const auto [least, most] = std::ranges::minmax(gossip.x);
+  const auto twice = [&](double value) { return std::vector<double>(2, factor * value); };
+  const double margin = std::isfinite(ddp.margin) ? ddp.margin : 0;
+  return {
+      "DDP", {least, most}, twice(ddp.value), twice(ddp.value - margin), twice(ddp.value + margin)};
+}
+
 // NaN becomes null when it is written.
 template <class T>
 Json or_null(const std::optional<T>& value) {
@@ -74,6 +83,7 @@ Json arm_json(const StudyArm& arm, const Json& phase, bool is_baseline) {
           {"fraction", or_null(arm.fraction)},
           {"status", arm.status.empty() ? "complete" : arm.status},
           {"distance", arm.distance},
+          {"distance_after_mixing", arm.distance_after_mixing},
           {"value", arm.value},
           {"values", arm.values},
           {"difference", arm.difference},
@@ -92,9 +102,28 @@ Json schedule_json(const PhaseSchedule& schedule) {
   for (const ScheduledPhase& phase : schedule)
     all.push_back({{"phase", phase.index},
                    {"gossips", phase.gossips},
+                   {"ddp", phase.is_ddp},
                    {"fraction", or_null(phase.fraction)},
                    {"distance", or_null(phase.distance)}});
   return schedule.empty() ? Json() : all;
+}
+
+Json confirmation_json(const std::optional<Confirmation>& fresh) {
+  if (!fresh) return {};
+  return {{"seeds", fresh->seeds},
+          {"arms", Json::array({arm_json(fresh->baseline, nullptr, true),
+                                arm_json(fresh->schedule, nullptr, false)})}};
+}
+
+Json other_collectives_json(const StudyAnswer& answer) {
+  Json all = Json::array();
+  for (const OtherCollective& other : answer.other_collectives)
+    all.push_back({{"collective", name_of(other.kind)},
+                   {"all_reduce", other.algorithm},
+                   {"schedule", schedule_json(other.schedule)},
+                   {"seconds", other.seconds},
+                   {"ddp_seconds", other.ddp_seconds}});
+  return all;
 }
 
 }  // namespace
@@ -134,11 +163,12 @@ std::vector<Cells> table_of(const StudyAnswer& answer) {
       const std::string control = arm.fraction ? fraction_text(*arm.fraction) : "uncontrolled";
       rows.push_back(row_of(answer, fmt::format("phase {}, {}", phase.index, control), arm, false));
     }
-  if (answer.gradients)
-    rows.push_back(row_of(answer, "all-reduce of gradients", *answer.gradients, false));
-  if (const auto& fresh = answer.confirmation) {
-    rows.push_back(row_of(answer, "all-reduce, fresh seeds", fresh->baseline, true));
-    rows.push_back(row_of(answer, "recommended, fresh seeds", fresh->schedule, false));
+  if (answer.gradients) rows.push_back(row_of(answer, "DDP", *answer.gradients, false));
+  if (const auto& fresh = answer.rejected ? answer.rejected : answer.confirmation) {
+    const std::string rival = answer.is_ddp_usable ? "DDP" : "all-reduce";
+    const std::string own = answer.rejected ? "rejected" : "recommended";
+    rows.push_back(row_of(answer, rival + ", fresh seeds", fresh->baseline, true));
+    rows.push_back(row_of(answer, own + ", fresh seeds", fresh->schedule, false));
   }
   constexpr std::ptrdiff_t kLossColumn = 5;
   if (answer.metric == analysis::parse_quantity("train_loss"))
@@ -156,10 +186,13 @@ std::optional<analysis::Chart> figure_of(const StudyAnswer& answer) {
                         .shares_x = false,
                         .band_label = "all-reduce ± tolerance"};
   for (const PhaseAnswer& phase : answer.phases) {
-    analysis::Curve curve = curve_of(phase, factor);
+    const analysis::Curve curve = curve_of(phase, factor);
     if (curve.x.empty()) continue;
-    chart.labels = {curve.label};
-    chart.curves.push_back({std::move(curve)});
+    std::vector<analysis::Curve>& curves = chart.curves.emplace_back(1, curve);
+    if (answer.gradients && std::isfinite(answer.gradients->value))
+      curves.push_back(ddp_curve(*answer.gradients, curve, factor));
+    chart.labels.clear();
+    for (const analysis::Curve& one : curves) chart.labels.push_back(one.label);
     chart.columns.push_back(
         fmt::format("phase {}: steps {}–{}", phase.index, phase.start + 1, phase.end));
     analysis::Guides& guides = chart.guides.emplace_back();
@@ -176,7 +209,7 @@ std::optional<analysis::Chart> figure_of(const StudyAnswer& answer) {
 }
 
 std::string json_of(const StudyAnswer& answer, const StudyDesign& design) {
-  Json phases = Json::array(), arms = Json::array(), confirmation;
+  Json phases = Json::array(), arms = Json::array();
   arms.push_back(arm_json(answer.baseline, nullptr, true));
   for (const PhaseAnswer& phase : answer.phases) {
     phases.push_back({{"phase", phase.index},
@@ -186,24 +219,25 @@ std::string json_of(const StudyAnswer& answer, const StudyDesign& design) {
     for (const StudyArm& arm : phase.arms) arms.push_back(arm_json(arm, phase.index, false));
   }
   if (answer.gradients) arms.push_back(arm_json(*answer.gradients, nullptr, false));
-  if (const auto& fresh = answer.confirmation)
-    confirmation = {{"seeds", fresh->seeds},
-                    {"arms", Json::array({arm_json(fresh->baseline, nullptr, true),
-                                          arm_json(fresh->schedule, nullptr, false)})}};
-  const Json all = {{"summary", summary_of(answer)},
-                    {"caveats", caveats_of(answer, design)},
-                    {"metric", metric_name(answer)},
-                    {"goal", answer.is_highest_best ? "highest" : "lowest"},
-                    {"tolerance", answer.tolerance},
-                    {"samples", answer.samples.empty() ? Json() : Json(answer.samples)},
-                    {"seeds", answer.seeds},
-                    {"baseline_problems", answer.baseline_problems},
-                    {"phases", phases},
-                    {"arms", arms},
-                    {"schedule", schedule_json(answer.schedule)},
-                    {"confirmation", confirmation},
-                    {"all_reduce_is_as_fast", or_null(is_all_reduce_as_fast(answer))},
-                    {"table", table_of(answer)}};
+  const Json all = {
+      {"summary", summary_of(answer, design)},
+      {"caveats", caveats_of(answer, design)},
+      {"metric", metric_name(answer)},
+      {"goal", answer.is_highest_best ? "highest" : "lowest"},
+      {"tolerance", answer.tolerance},
+      {"samples", answer.samples.empty() ? Json() : Json(answer.samples)},
+      {"seeds", answer.seeds},
+      {"baseline_problems", answer.baseline_problems},
+      {"phases", phases},
+      {"arms", arms},
+      {"schedule", schedule_json(answer.schedule)},
+      {"seconds", answer.schedule.empty() ? Json() : Json(answer.recommended().first_seconds)},
+      {"confirmation", confirmation_json(answer.confirmation)},
+      {"rejected", confirmation_json(answer.rejected)},
+      {"all_reduce", answer.collective.empty() ? Json() : Json(answer.collective)},
+      {"other_collectives", other_collectives_json(answer)},
+      {"all_reduce_is_as_fast", or_null(is_all_reduce_as_fast(answer))},
+      {"table", table_of(answer)}};
   return all.dump(2, ' ', true, Json::error_handler_t::replace) + "\n";
 }
 

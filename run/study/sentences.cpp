@@ -6,6 +6,7 @@
 
 #include "analysis/aligned_text.h"
 #include "base/joined.h"
+#include "run/study/choice.h"
 #include "run/study/presentation.h"
 #include "scenarios/loading/load.h"
 
@@ -15,6 +16,7 @@ namespace {
 using Texts = std::vector<std::string>;
 
 constexpr double kAsFast = 1.01;
+constexpr double kNotableSaving = 0.1;  // of DDP's time
 
 std::string listed(Texts parts) {
   if (parts.size() == 1) return parts.front();
@@ -39,7 +41,7 @@ std::string baseline_sentence(const StudyAnswer& answer) {
       is_accuracy ? analysis::count_text(fmt::format("{:.3g}", 100 * answer.tolerance), "point")
                   : fmt::format("{:.3g}", answer.tolerance);
   return fmt::format(
-      "With all-reduce, the {} is {}{} ({}); a difference of up to {} counts as harmless.",
+      "With all-reduce, the {} is {}{} ({}); being worse by up to {} counts as harmless.",
       metric_name(answer), value_text(answer, answer.baseline.value), is_accuracy ? " %" : "",
       analysis::count_text(seeds, "seed"), tolerance);
 }
@@ -48,13 +50,12 @@ std::string arm_text(const StudyArm& arm) {
   return arm.fraction ? "the fraction " + fraction_text(*arm.fraction) : "uncontrolled gossip";
 }
 
-// Names the arm that more seeds could soonest put in place of the chosen one.
+// Names the arm that more seeds could soonest put in place of the loosest acceptable one.
 std::string seeds_advice(const StudyAnswer& answer, const PhaseAnswer& phase) {
   const StudyArm* soonest = nullptr;
   for (const StudyArm& arm : phase.arms) {
     if (arm.is_acceptable()) break;
-    const double loss = (answer.is_highest_best ? -1 : 1) * arm.difference;
-    if (arm.seeds_to_decide && loss < answer.tolerance &&
+    if (arm.seeds_to_decide && -answer.gain_of(arm) < answer.tolerance &&
         (soonest == nullptr || arm.seeds_to_decide < soonest->seeds_to_decide))
       soonest = &arm;
   }
@@ -63,89 +64,181 @@ std::string seeds_advice(const StudyAnswer& answer, const PhaseAnswer& phase) {
                      *soonest->seeds_to_decide, arm_text(*soonest));
 }
 
+// With overlap or local steps, the nodes drift apart after mixing, which control doesn't limit.
+bool drifts_after_mixing(const StudyArm& arm) {
+  return arm.distance > 1.001 * arm.distance_after_mixing;
+}
+
+std::string control_text(const StudyArm& arm, const StudyArm& free) {
+  const std::string fraction = fraction_text(*arm.fraction);
+  if (!drifts_after_mixing(arm)) return fmt::format("At {} of its consensus distance", fraction);
+  return fmt::format(
+      "At {} of its distance after mixing, which leaves {:.2g} of its largest distance", fraction,
+      arm.distance / free.distance);
+}
+
 std::string phase_sentence(const StudyAnswer& answer, const PhaseAnswer& phase) {
-  const StudyArm &free = phase.arms.front(), *chosen = phase.chosen();
+  const StudyArm &free = phase.arms.front(), *loosest = phase.loosest();
   std::string text =
       fmt::format("In phase {}, uncontrolled gossip {}.", phase.index, outcome_text(answer, free));
-  if (chosen != nullptr && chosen->fraction)
-    text += fmt::format(" At {} of its consensus distance, with {:.3g} rounds per step, it {}.",
-                        fraction_text(*chosen->fraction), chosen->rounds,
-                        outcome_text(answer, *chosen));
-  else if (chosen == nullptr && phase.arms.size() > 1 && free.status != "diverged")
-    text += fmt::format(" At {} of its consensus distance, it {}.",
-                        fraction_text(*phase.arms.back().fraction),
+  if (loosest != nullptr && loosest->fraction)
+    text += fmt::format(" {}, with {:.3g} rounds per step, it {}.", control_text(*loosest, free),
+                        loosest->rounds, outcome_text(answer, *loosest));
+  else if (loosest == nullptr && phase.arms.size() > 1 && free.status != "diverged")
+    text += fmt::format(" {}, it {}.", control_text(phase.arms.back(), free),
                         outcome_text(answer, phase.arms.back()));
-  else if (chosen == nullptr && phase.arms.size() > 1)
+  else if (loosest == nullptr && phase.arms.size() > 1)
     text += " Without its consensus distance, the controlled runs have no target.";
   return text + seeds_advice(answer, phase);
 }
 
+// "all-reduce in phase 0 and uncontrolled gossip in phases 1 and 2"
+std::string schedule_text(const StudyAnswer& answer, const PhaseSchedule& schedule) {
+  const auto method_of = [&](const ScheduledPhase& choice) -> std::string {
+    if (!choice.distance)
+      return choice.gossips ? "uncontrolled gossip" : choice.is_ddp ? "DDP" : "all-reduce";
+    const auto phase = std::ranges::find(answer.phases, choice.index, &PhaseAnswer::index);
+    return fmt::format("gossip at a distance of at most {:g}{}", *choice.distance,
+                       drifts_after_mixing(*fastest_gossip(*phase)) ? " after mixing" : "");
+  };
+  Texts parts, numbers;
+  for (const ScheduledPhase& choice : schedule) {
+    numbers.push_back(std::to_string(choice.index));
+    const std::string method = method_of(choice);
+    if (&choice != &schedule.back() && method == method_of(schedule[choice.index + 1])) continue;
+    if (numbers.size() == schedule.size()) return method + " throughout";
+    parts.push_back(
+        fmt::format("{} in phase{} {}", method, numbers.size() > 1 ? "s" : "", listed(numbers)));
+    numbers.clear();
+  }
+  return listed(parts);
+}
+
+// Names the runs against which a schedule is tested and timed.
+const char* rival_name(const StudyAnswer& answer) {
+  return answer.is_ddp_usable || !answer.gradients ? "DDP" : "the all-reduce baseline";
+}
+
+// Says why phases have no gossip.
+std::string reason_sentence(const StudyAnswer& answer) {
+  if (answer.rejected) return "";
+  Texts slow;
+  for (const PhaseAnswer& phase : answer.phases)
+    if (fastest_gossip(phase) != nullptr && !answer.schedule[phase.index].gossips)
+      slow.push_back(std::to_string(phase.index));
+  if (!slow.empty())
+    return fmt::format(" In phase{} {}, acceptable gossip saves no time.",
+                       slow.size() > 1 ? "s" : "", listed(slow));
+  if (gossips(answer.schedule)) return "";
+  return answer.is_ddp_better ? " No gossip was shown to be as good as DDP."
+                              : " No gossip was shown to be harmless.";
+}
+
 std::string schedule_sentence(const StudyAnswer& answer) {
   if (answer.schedule.empty()) return "Without a sound baseline, there is no recommendation.";
-  if (!answer.gossips())
-    return "No gossip was shown to be harmless, so the recommendation is all-reduce throughout.";
-  Texts parts;
-  for (const ScheduledPhase& phase : answer.schedule)
-    parts.push_back(fmt::format(
-        "{} in phase {}",
-        phase.distance  ? fmt::format("gossip at a distance of at most {:g}", *phase.distance)
-        : phase.gossips ? "uncontrolled gossip"
-                        : "all-reduce",
-        phase.index));
-  return fmt::format("The recommendation is {}.", listed(parts));
+  return fmt::format("The recommendation is {}.{}", schedule_text(answer, answer.schedule),
+                     reason_sentence(answer));
+}
+
+std::string fresh_test_text(const StudyAnswer& answer, const Confirmation& fresh,
+                            const std::string& subject) {
+  return fmt::format("With {}, {} {}{}", analysis::count_text(fresh.seeds.size(), "fresh seed"),
+                     subject, outcome_text(answer, fresh.schedule),
+                     answer.is_ddp_usable ? " against DDP" : "");
+}
+
+bool saves_no_time(const StudyAnswer& answer, const Confirmation& rejected) {
+  return rejected.schedule.status.empty() && -answer.gain_of(rejected.schedule) <= answer.tolerance;
+}
+
+std::string rejection_sentence(const StudyAnswer& answer, const Confirmation& fresh) {
+  return fmt::format("The arms suggest {}. {}, {}.", schedule_text(answer, fresh.tested),
+                     fresh_test_text(answer, fresh, "that schedule"),
+                     saves_no_time(answer, fresh) ? "but it doesn't reliably save time"
+                                                  : "so the study rejects it");
 }
 
 std::string confirmation_sentence(const StudyAnswer& answer, const Confirmation& fresh) {
-  const StudyArm& arm = fresh.schedule;
-  std::string text = fmt::format("With {}, this schedule {}",
-                                 analysis::count_text(fresh.seeds.size(), "fresh seed"),
-                                 outcome_text(answer, arm));
-  if (arm.is_acceptable()) return text + ", which confirms it.";
-  if (arm.verdict == analysis::Verdict::kHarmful)
-    return text + ", so don't use it; a smaller tolerance gives a tighter one.";
+  std::string text = fresh_test_text(answer, fresh, "this schedule");
+  if (fresh.schedule.is_acceptable()) return text + ", which confirms it.";
   text += ", so it isn't confirmed";
-  if (arm.seeds_to_decide)
-    text += fmt::format("; about {} seeds in total might decide", *arm.seeds_to_decide);
+  if (const auto seeds = fresh.schedule.seeds_to_decide)
+    text += fmt::format("; about {} seeds in total might decide", *seeds);
   return text + ".";
 }
 
-std::string cost_sentence(const StudyAnswer& answer, bool is_as_fast) {
-  if (!answer.confirmation)
-    return is_as_fast
-               ? "On this cluster, all-reduce is also at least as fast as all of the gossip runs."
-               : "";
-  const StudyArm &exact = answer.confirmation->baseline, &own = answer.confirmation->schedule;
-  std::string text = fmt::format(
-      "It takes {:.2f} times the simulated time of all-reduce and {:.2f} times its traffic{}.",
-      own.simulated_seconds / exact.simulated_seconds, own.bytes_sent / exact.bytes_sent,
-      is_as_fast ? ", so on this cluster all-reduce is at least as fast" : "");
-  Texts slow;
-  bool saves_elsewhere = false;
-  for (const PhaseAnswer& phase : answer.phases) {
-    const StudyArm* arm = phase.chosen();
-    if (arm == nullptr) continue;
-    const bool saves = arm->simulated_seconds < answer.baseline.simulated_seconds;
-    if (!saves && arm->verdict == analysis::Verdict::kHarmless)
-      slow.push_back(fmt::format("phase {}", phase.index));
-    saves_elsewhere |= saves;
-  }
-  if (slow.empty() || !saves_elsewhere) return text;
-  return text +
-         fmt::format(" Gossip saves no time in {}, so all-reduce is the better choice there.",
-                     listed(slow));
+// Returns the runs of DDP that have the seeds of the recommended ones.
+const StudyArm& rival_of(const StudyAnswer& answer) {
+  return answer.confirmation ? answer.confirmation->baseline : answer.ddp();
 }
 
-// Returns whether averaging gradients seems better than the baseline by more than the tolerance.
-bool is_baseline_weak(const StudyAnswer& answer) {
-  return answer.gradients &&
-         (answer.is_highest_best ? 1 : -1) * answer.gradients->difference > answer.tolerance;
+double time_ratio(const StudyAnswer& answer) {
+  return answer.recommended().simulated_seconds / rival_of(answer).simulated_seconds;
 }
 
-std::string gradients_sentence(const StudyAnswer& answer) {
+std::string cost_sentence(const StudyAnswer& answer) {
+  const StudyArm &own = answer.recommended(), &rival = rival_of(answer);
+  std::string text = fmt::format("It takes {:.4g} simulated seconds.", own.first_seconds);
+  if (&own != &rival)
+    text += fmt::format(
+        " Over all seeds, it needs {:.2f} times the time of {}, and {:.2f} times its traffic.",
+        time_ratio(answer), rival_name(answer), own.bytes_sent / rival.bytes_sent);
+  if (!answer.confirmation && is_all_reduce_as_fast(answer).value_or(false))
+    text += " On this cluster, all-reduce is at least as fast as all of the gossip runs.";
+  return text;
+}
+
+std::string collective_text(sim::AllReduce kind, const std::string& algorithm) {
+  if (algorithm == "server" || algorithm == "store") return "averages through the " + algorithm;
+  const std::string name = algorithm == "nccl"   ? "NCCL's all-reduce"
+                           : algorithm == "gloo" ? "gloo's all-reduce"
+                           : kind == sim::AllReduce::kFastest
+                               ? fmt::format("an ideal {} all-reduce", algorithm)
+                               : fmt::format("the {} all-reduce", algorithm);
+  return kind == sim::AllReduce::kFastest ? name + ", the fastest possible here" : name;
+}
+
+// Returns nothing if the other all-reduce leads to the same schedule and a similar saving.
+std::string other_collective_sentence(const StudyAnswer& answer, const OtherCollective& other) {
+  const double ratio = other.seconds / other.ddp_seconds;
+  const bool is_same = other.schedule == answer.schedule;
+  if (is_same && std::abs(ratio - time_ratio(answer)) <= kNotableSaving) return "";
+  if (const auto& failed = answer.rejected;
+      failed && other.schedule == failed->tested &&
+      (!saves_no_time(answer, *failed) || 1 - ratio <= kNotableSaving))
+    return "";
+  const std::string start =
+      fmt::format("With {} (cluster.network.collective = \"{}\"), {} takes {:.4g} seconds",
+                  collective_text(other.kind, other.algorithm), name_of(other.kind),
+                  rival_name(answer), other.ddp_seconds);
+  if (is_same)
+    return fmt::format("{}, and the recommendation about {:.2f} times that.", start, ratio);
+  if (ratio == 1) return start + ", and no acceptable gossip is faster.";
   return fmt::format(
-      "The baseline averages the parameters after each node's optimizer step. Averaging the "
-      "gradients instead, as DistributedDataParallel does, {}.",
+      "{}. The fastest acceptable schedule is then {}, at about {:.2f} times that{}.", start,
+      schedule_text(answer, other.schedule), ratio,
+      gossips(other.schedule) ? "; a study with that key would test it" : "");
+}
+
+std::string gradients_sentence(const StudyAnswer& answer, const StudyDesign& design) {
+  const std::string text = fmt::format(
+      "Against the baseline, DistributedDataParallel (DDP), which averages gradients, {}.",
       outcome_text(answer, *answer.gradients));
+  if (!answer.is_ddp_better) return text;
+  return fmt::format(
+      "{} The consensus distance is 0 in both, so this gap comes from {}. The verdicts below "
+      "measure "
+      "only the effect of the distance, and a harmless arm can therefore be worse than "
+      "DistributedDataParallel.",
+      text, listed(design.ddp_differences));
+}
+
+bool has_random_graph(const StudyDesign& design) {
+  return std::ranges::any_of(design.phases, [&](const StudiedPhase& phase) {
+    const std::string own = fmt::format("phase.{}.topology.seed", phase.index);
+    const bool has_own = design.baseline.phase[phase.index].topology.has_value();
+    return value_of(design.baseline, has_own ? own : "topology.seed") != scenarios::kNotGiven;
+  });
 }
 
 void add_algorithm_caveat(const StudyDesign& design, Texts& caveats) {
@@ -153,8 +246,7 @@ void add_algorithm_caveat(const StudyDesign& design, Texts& caveats) {
     if (phase.algorithm->control.none()) continue;
     caveats.push_back(fmt::format(
         "Here all-reduce means {} with exact averages in place of gossip, so that only the "
-        "consensus "
-        "varies; plain all-reduce SGD may be faster or more accurate.{}",
+        "consensus varies.{}",
         sim::rule_name(phase.algorithm->rule),
         design.baseline.phase.size() > 1
             ? " Its own state, if it has any, restarts with each phase of the study's arms."
@@ -166,32 +258,36 @@ void add_algorithm_caveat(const StudyDesign& design, Texts& caveats) {
 }  // namespace
 
 std::optional<bool> is_all_reduce_as_fast(const StudyAnswer& answer) {
-  double exact = answer.baseline.simulated_seconds, gossip = results::kNone;
+  double gossip = results::kNone;
+  for (const PhaseAnswer& phase : answer.phases)
+    for (const StudyArm& arm : phase.arms) gossip = std::fmin(gossip, arm.simulated_seconds);
+  double exact = std::fmin(answer.baseline.simulated_seconds, answer.ddp().simulated_seconds);
   if (const auto& fresh = answer.confirmation) {
     exact = fresh->baseline.simulated_seconds;
     gossip = fresh->schedule.simulated_seconds;
-  } else {
-    for (const PhaseAnswer& phase : answer.phases)
-      for (const StudyArm& arm : phase.arms) gossip = std::fmin(gossip, arm.simulated_seconds);
   }
   if (std::isnan(exact + gossip)) return std::nullopt;
   return exact <= kAsFast * gossip;
 }
 
-Texts summary_of(const StudyAnswer& answer) {
+Texts summary_of(const StudyAnswer& answer, const StudyDesign& design) {
   Texts sentences = answer.baseline_problems;
-  if (is_baseline_weak(answer))
-    sentences.push_back(gradients_sentence(answer) +
-                        " A harmless arm can therefore be worse than DistributedDataParallel.");
+  if (answer.is_ddp_better) sentences.push_back(gradients_sentence(answer, design));
   if (std::isfinite(answer.baseline.value)) {
     sentences.push_back(baseline_sentence(answer));
     for (const PhaseAnswer& phase : answer.phases)
       sentences.push_back(phase_sentence(answer, phase));
   }
+  if (answer.rejected) sentences.push_back(rejection_sentence(answer, *answer.rejected));
   sentences.push_back(schedule_sentence(answer));
   if (answer.confirmation) sentences.push_back(confirmation_sentence(answer, *answer.confirmation));
-  if (const std::optional<bool> is_as_fast = is_all_reduce_as_fast(answer))
-    sentences.push_back(cost_sentence(answer, *is_as_fast));
+  if (!answer.schedule.empty()) sentences.push_back(cost_sentence(answer));
+  if (!answer.collective.empty())
+    sentences.push_back(fmt::format(
+        "The times assume {}.",
+        collective_text(design.baseline.cluster.network.collective, answer.collective)));
+  for (const OtherCollective& other : answer.other_collectives)
+    sentences.push_back(other_collective_sentence(answer, other));
   std::erase(sentences, "");
   return sentences;
 }
@@ -216,20 +312,21 @@ Texts caveats_of(const StudyAnswer& answer, const StudyDesign& design) {
     caveats.emplace_back(
         "The verdicts and the choice use the test set; with workload.validation_samples, they use "
         "held-out training samples.");
-  if (answer.gradients && !is_baseline_weak(answer)) caveats.push_back(gradients_sentence(answer));
-  const scenarios::Scenario& baseline = design.baseline;
-  std::string times =
-      baseline.cluster.network.server_bandwidth ? "Exact averages are timed through the server"
-      : std::holds_alternative<sim::StoreFabric>(baseline.cluster.network.fabric)
-          ? "Exact averages are timed through the store"
-          : fmt::format("All-reduce is timed with cluster.network.collective = \"{}\"",
-                        value_of(baseline, "cluster.network.collective"));
+  if (!answer.gradients)
+    caveats.emplace_back(
+        "With SGD and without clipping or buckets, the all-reduce baseline stands for "
+        "DistributedDataParallel (DDP).");
+  else if (!answer.is_ddp_better)
+    caveats.push_back(gradients_sentence(answer, design));
+  if (has_random_graph(design))
+    caveats.emplace_back(
+        "All seeds use the same random graph, so the intervals leave out the variance between "
+        "graphs. A study with another topology.seed, in a new folder, would show it.");
   const auto uses_oracle = [](const StudiedPhase& phase) {
     return std::holds_alternative<sim::Oracle>(phase.control.estimator);
   };
   if (!design.options.fractions.empty() && std::ranges::any_of(design.phases, uses_oracle))
-    times += ", and consensus control knows the distance at no cost";
-  caveats.push_back(times + ".");
+    caveats.emplace_back("Consensus control knows the distance at no cost.");
   return caveats;
 }
 

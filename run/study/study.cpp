@@ -14,6 +14,8 @@
 #include "run/batch/shared_folder.h"
 #include "run/study/presentation.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/loading/stored.h"
+#include "sim/results/reader.h"
 
 namespace consim::run {
 namespace {
@@ -79,6 +81,20 @@ std::string short_toml(const scenarios::Scenario& scenario) {
   return print_document(kept);
 }
 
+// Earlier versions ran DDP with each node's gradient clipped. Such results stay, beside new ones.
+void avoid_former_ddp(StudyDesign& design, const fs::path& folder) {
+  const fs::path first =
+      folder / fmt::format("{},seed={}.h5", design.ddp_arm, design.baseline.seed);
+  if (design.baseline.optimizer.clip_norm == 0 || !fs::exists(first)) return;
+  base::AllProblems ignored;  // the sweep reports an unreadable file
+  ignored.of([&] {
+    const std::string text =
+        results::read_result(first, results::Contents::kWithoutEvents).scenario;
+    if (!scenarios::stored_scenario(text, first.string()).optimizer.clip_after_average)
+      design.ddp_arm += "-clipped";
+  });
+}
+
 StudyDesign design_for(const StudySubject& subject, const StudyOptions& options) {
   try {
     return design_study(subject, options);
@@ -103,6 +119,7 @@ Study::Study(const StudySubject& subject, const StudyOptions& options, fs::path 
   require_own(folder_ / kConfirmationFolder / kSweepFile, kMark);
   require_own(folder_ / kAnswerFile, kAnswerMark);
   require_own(folder_ / kFigureFile, kFigureMark);
+  avoid_former_ddp(design_, folder_);
   sweep_.file = folder_ / kSweepFile;
   sweep_.directory = folder_;
   sweep_.text = std::string(kMark) + sweep_text(design_, kBaseFile);
@@ -113,7 +130,7 @@ base::InputError Study::located(const base::InputError& error) const {
   base::AllProblems problems;
   for (base::Problem problem : error.problems()) {
     const fs::path name = fs::path(problem.file).filename();
-    if (name == kSweepFile || name == kBaseFile || name == kRecommendedFile) {
+    if (name == kSweepFile || name == kBaseFile) {
       problem.file = file_;
       problem.line = problem.column = 0;
     }
@@ -123,14 +140,19 @@ base::InputError Study::located(const base::InputError& error) const {
 }
 
 bool Study::has_caused(const std::string& note) const {
-  return answer_ && note.find("but not part of this sweep") != std::string::npos;
+  const auto has = [&](const char* part) { return note.find(part) != std::string::npos; };
+  const bool is_ideal = design_.baseline.cluster.network.collective == sim::AllReduce::kFastest;
+  return (answer_ && has("but not part of this sweep")) || has("vary topology.seed") ||
+         has("cluster.network.bucket has no effect") ||
+         (is_ideal && has("the butterfly all-reduce was checked"));
 }
 
 void Study::write_sweep() const {
-  if (!answer_)
+  if (!answer_) {
     for (const char* name : {kAnswerFile, kFigureFile, kRecommendedFile})
       remove_file(folder_ / name);
-  replace_file(folder_ / (answer_ ? kRecommendedFile : kBaseFile), *sweep_.base_text);
+    replace_file(folder_ / kBaseFile, *sweep_.base_text);
+  }
   replace_file(sweep_.file, *sweep_.text);
 }
 
@@ -142,21 +164,21 @@ bool Study::advance() {
     confirm(*answer_, design_, results);
   else
     answer_ = answer_study(design_, results);
-  if (answer_->confirmation || !answer_->gossips()) {
+  if (answer_->confirmation || !gossips(answer_->schedule)) {
     write_answer();
     return false;
   }
   sweep_.directory = folder_ / kConfirmationFolder;
   sweep_.file = sweep_.directory / kSweepFile;
-  sweep_.text = std::string(kMark) + confirmation_text(design_, answer_->schedule,
-                                                       fmt::format("../{}", kRecommendedFile));
-  sweep_.base_text = recommended_text();
+  sweep_.text =
+      std::string(kMark) + confirmation_text(design_, answer_->schedule, answer_->is_ddp_usable,
+                                             fmt::format("../{}", kBaseFile));
   return true;
 }
 
 std::string Study::recommended_text() const {
   std::string text(kMark);
-  for (const std::string& sentence : summary_of(*answer_))
+  for (const std::string& sentence : summary_of(*answer_, design_))
     text += fmt::format("# {}\n", base::printable(sentence));
   return text + short_toml(scheduled(design_, answer_->schedule));
 }
@@ -179,7 +201,7 @@ std::string Study::text() const {
   };
   std::vector<std::vector<std::string>> table = table_of(*answer_);
   for (std::string& heading : table.front()) heading = base::printable(heading);
-  return fmt::format("{}\n{}\n{}", lines(summary_of(*answer_)), analysis::aligned(table),
+  return fmt::format("{}\n{}\n{}", lines(summary_of(*answer_, design_)), analysis::aligned(table),
                      lines(caveats_of(*answer_, design_)));
 }
 

@@ -15,7 +15,7 @@
 //   study-sweep.toml, study-base.toml    the sweep and its base scenario (design.h)
 //   *.h5                                 their results
 //   recommended.toml                     the recommended schedule, unless the baseline is unusable
-//   confirmation/                        the second sweep, if that schedule has gossip
+//   confirmation/                        the second sweep, if the arms suggest gossip
 //   study.json, study.svg                the answer and its figure (presentation.h)
 //
 // Errors: InputError as in design.h and answer.h, and if a file of one of these names wasn't
@@ -45,8 +45,8 @@ class Study {
   const scenarios::SweepRequest& sweep() const { return sweep_; }
   /// Attributes the problems of that sweep's generated texts to the user's scenario.
   base::InputError located(const base::InputError& error) const;
-  /// Returns whether a note is only about the study's own doing: the confirmation of an earlier
-  /// schedule.
+  /// Returns whether a note is about the study's own doing, such as the baseline's unused buckets,
+  /// or says what the answer says too.
   bool has_caused(const std::string& note) const;
 
   /// Writes the sweep into its folder, which must exist, and removes an earlier answer. Call it

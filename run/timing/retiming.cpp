@@ -57,7 +57,7 @@ class WatchedAlgorithm final : public sim::Algorithm {
     engine_ = nullptr;
     const auto local_steps = static_cast<double>(std::max<std::int64_t>(1, count) * cluster_.nodes);
     return {engine.now() - base::kStart, once_, exchanges_ / local_steps,
-            ages_ / std::max(1.0, exchanges_)};
+            ages_ / std::max(1.0, exchanges_), std::move(ends.times)};
   }
 
   void begin_step(base::NodeId node, std::uint32_t step, sim::Outbox& outbox) override {
@@ -204,15 +204,23 @@ bool apply_remedy(sim::Cluster& cluster, const Remedy& remedy) {
   return false;
 }
 
-scenarios::Scenario repeatable_scenario(const std::string& text, const std::string& file) {
-  if (const auto stored = scenarios::stored_scenario(text, file); needs_own_code(stored))
+scenarios::Scenario repeatable_scenario(const std::string& text, const std::string& file,
+                                        const std::shared_ptr<const sim::AnyRule>& code) {
+  if (const auto stored = scenarios::stored_scenario(text, file); !code && needs_own_code(stored))
     throw base::InputError(
         {.file = file,
          .what =
              fmt::format("can't be timed again from the result, since that needs the code of {}",
                          stored.script ? "its script" : "its algorithm"),
          .allowed = "run it with the changed cluster and run.timing_only = true"});
-  return scenarios::parse_scenario(text, {.file = file});
+  scenarios::Scenario scenario = scenarios::parse_scenario(text, {.file = file});
+  const auto give_code = [&](scenarios::AlgorithmConfig& algorithm) {
+    if (auto* given = std::get_if<sim::GivenRule::Config>(&algorithm.rule)) given->code = code;
+  };
+  give_code(scenario.algorithm);
+  for (scenarios::Phase& phase : scenario.phase)
+    if (phase.algorithm) give_code(*phase.algorithm);
+  return scenario;
 }
 
 std::int64_t epoch_length(const results::ResultFile& file) {
@@ -291,10 +299,12 @@ bool has_initial_average(const scenarios::AlgorithmConfig& algorithm) {
          averages(true) > averages(false);
 }
 
-Retiming::Retiming(const results::ResultFile& file)
+Retiming::Retiming(const results::ResultFile& file) : Retiming(file, nullptr) {}
+
+Retiming::Retiming(const results::ResultFile& file, const std::shared_ptr<const sim::AnyRule>& code)
     : file_(file.summary.path.string()),
       text_(runnable_text(file)),
-      scenario_(repeatable_scenario(text_, file_)),
+      scenario_(repeatable_scenario(text_, file_, code)),
       parts_(assemble_recorded(scenario_, file)),
       variable_bytes_(file.cluster.variable_bytes),
       steps_(file.summary.totals.steps_done) {

@@ -8,15 +8,17 @@
 // scenario's graph and fabric files are read again.
 //
 // Errors: InputError for a launched script or a custom algorithm, whose timing depends on their
-// code, and if the scenario can no longer be read.
+// code, unless the caller has that algorithm, and if the scenario can no longer be read.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "run/assembly/assemble.h"
+#include "sim/algorithms/any_rule.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {
@@ -64,12 +66,15 @@ struct Retimed {
   /// Models, fragments or averages that reach an asynchronous node per step, without replies.
   double exchanges = 0;
   double staleness = 0;  ///< mean number of steps that their senders have taken in the meantime
+  std::vector<base::Time> step_ends = {};  ///< when each logical step has ended
 };
 
 class Retiming {
  public:
   /// Requires a result with a critical path.
   explicit Retiming(const results::ResultFile& file);
+  /// `code` is the rule that the run's caller has passed (sim::GivenRule), or null.
+  Retiming(const results::ResultFile& file, const std::shared_ptr<const sim::AnyRule>& code);
 
   const scenarios::Scenario& scenario() const { return scenario_; }
   const std::vector<PhaseParts>& phases() const { return parts_.phases; }

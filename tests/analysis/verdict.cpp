@@ -111,6 +111,10 @@ BOOST_AUTO_TEST_CASE(the_verdict_follows_from_the_interval) {
   BOOST_TEST((verdict(-1.2, 0.4) == Verdict::kHarmful));
   BOOST_TEST((verdict(-5, 6) == Verdict::kUndecided));
   BOOST_TEST((verdict(0.8, 0.4) == Verdict::kHelpful));
+  BOOST_TEST((verdict(0.3, 0.1) == Verdict::kHarmless));
+  BOOST_TEST((verdict(0.25, 1.25) == Verdict::kHarmless));  // a possible gain is no harm
+  BOOST_TEST((verdict(5, 6) == Verdict::kHarmless));
+  BOOST_TEST((verdict(5, 6.25) == Verdict::kUndecided));
   const Effect alone = paired_effects({{0.0}}).front();
   BOOST_TEST((verdict_of(alone, 1) == Verdict::kUndecided));
   BOOST_TEST(seeds_to_decide(alone, 1).value() == 3);
@@ -123,6 +127,9 @@ BOOST_AUTO_TEST_CASE(a_steady_arm_is_harmless_beside_a_noisy_one) {
   BOOST_TEST((verdict_of(steady, 1) == Verdict::kHarmless));
   BOOST_TEST(std::abs(margin_of(steady, 1) - 6.205 * 0.1 / std::sqrt(3)) < 1e-4);
   BOOST_TEST(margin_of(steady, 0.3) == steady.margin);
+  // The second interval only rules out harm. Finding gains with it too would add false alarms.
+  const Effect better = paired_effects({{-1, -5, -9}, {1.9, 2, 2.1}}).back();
+  BOOST_TEST((verdict_of(better, 1) == Verdict::kHarmless));
 }
 
 // With a mean of 0 and a deviation of 1, t / √n first falls below 1 at n = 7 (2.447 / 2.646).

@@ -12,7 +12,7 @@ STUDY = pathlib.Path(os.environ["CONSIM_SOURCE_DIR"]) / "scenarios" / "study"
 
 BASES = {"base.toml", "imagenet32/base.toml", "multi30k/base.toml", "laptop/base.toml", "laptop/imagenet32-base.toml",
          "laptop/multi30k-base.toml", "stages/first.toml", "stages/second.toml",
-         "stages/third.toml", "regimes.toml"}
+         "stages/third.toml", "regimes.toml", "translation.toml"}
 
 # Points of each sweep: arms times fractions times seeds.
 POINTS = {
@@ -24,6 +24,7 @@ POINTS = {
     "phase-lengths.toml": 27,
     "tenth.toml": 10,
     "reduced.toml": 12,
+    "translation-rates.toml": 8,
     "variants/adaptive.toml": 15,
     "variants/cosine.toml": 12,
     "variants/local-estimator.toml": 12,

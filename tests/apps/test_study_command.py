@@ -58,8 +58,7 @@ class EqualHessians(program.ProgramTest):
             self.assertLess(abs(arm["difference"]), 1e-12 * baseline["value"])  # the rounding of 60 steps in float64
         self.assertEqual([(one["gossips"], one["distance"]) for one in self.answer["schedule"]], [(True, None)] * 2)
         self.assertEqual((self.answer["seeds"], self.answer["confirmation"]["seeds"]), ([1, 2, 3], [1001, 1002, 1003]))
-        (note,) = re.findall("consim: .*", self.done.stderr)
-        self.assertIn("the butterfly all-reduce was checked", note)
+        self.assertEqual(re.findall("consim: .*", self.done.stderr), [])
 
     def test_the_numbers_are_those_of_the_results(self):
         for arm in self.answer["arms"][1:]:
@@ -124,7 +123,7 @@ class EqualHessians(program.ProgramTest):
         self.assertEqual({path: path.stat().st_mtime_ns for path in before}, before)
 
     def test_the_recommended_scenario_is_the_one_that_was_confirmed(self):
-        self.run_ok("run", self.out / "recommended.toml", "--set", "seed=1001", "-o", self.folder / "a.h5")
+        self.run_ok("run", self.out / "recommended.toml", "-o", self.folder / "a.h5")
         [confirmed] = self.out.glob("confirmation/recommended*seed=1001.h5")
         self.assert_same_result(self.folder / "a.h5", confirmed)
 
@@ -140,7 +139,7 @@ class EqualHessians(program.ProgramTest):
         self.assertEqual(study["figure"], (self.out / "study.svg").read_text())
 
     def test_the_keys_are_documented(self):
-        self.assertEqual(keys(self.answer, ["phases", "schedule", "confirmation"]), documented("consim study"))
+        self.assertEqual(keys(self.answer, ["phases", "schedule", "confirmation", "other_collectives"]), documented("consim study"))
         self.assertEqual(keys(self.answer["arms"], ()), documented("An arm of a study"))
 
 
@@ -154,7 +153,7 @@ class Options(StudyTest):
         self.assertIs(fastest["all_reduce_is_as_fast"], False)
         slow = self.study(*SMALL, "--set", "algorithm.gossip_rounds=4", folder="slow")
         self.assertIs(slow["all_reduce_is_as_fast"], True)
-        self.assertIn("all-reduce is at least as fast", slow["summary"][-1])
+        self.assertIn("all-reduce is at least as fast", " ".join(slow["summary"]))
 
     def test_phases_follow_the_boundaries_the_scenario_or_the_decays(self):
         constant = QUADRATIC.replace(", decay_at = [0.5]", "")
@@ -169,9 +168,10 @@ class Options(StudyTest):
             self.assertIn(note, self.stderr)
             self.assertNotIn("no effect", self.stderr)
 
-    def test_the_loosest_acceptable_control_is_recommended(self):
+    def test_the_fastest_acceptable_control_is_recommended(self):
         """The metric is the distance itself, whose effect the fractions determine."""
         words = ("--metric", "phases/max_consensus_distance:0", "--goal", "lowest", "--phases", "0")
+        words += ("--set", "cluster.network.collective=ring")  # it takes as long as 14 gossip rounds
         free = self.study(*words, "--tolerance", "1e-6")
         self.assertEqual({arm["verdict"] for arm in free["arms"][1:]}, {"harmful"})
         self.assertEqual(([one["gossips"] for one in free["schedule"]], free["confirmation"]), ([False] * 2, None))
@@ -189,8 +189,9 @@ class Options(StudyTest):
         for kind in ("qg_dsgdm", "momentum_tracking", "slowmo", "gradient_tracking", "local_sgd"):
             with self.subTest(kind):
                 answer = self.study(*SMALL, "--set", f"algorithm.kind={kind}", text=text, folder=kind)
-                self.assertLess(max(abs(arm["difference"]) for arm in answer["arms"][1:]), 1e-10)  # float64's rounding
+                self.assertLess(max(abs(arm["difference"]) for arm in answer["arms"][1:-1]), 1e-10)  # float64's rounding
                 self.assertIn(f"{kind} with exact averages", answer["caveats"][0])
+                self.assertEqual(answer["arms"][-1]["name"], "all-reduce-gradients")
 
     def test_an_arm_that_misses_the_target_is_harmful_and_one_without_gossip_is_undecided(self):
         words = (*SMALL, "--phases", 0, "--metric", "steps/simulated_time@consensus_distance<=1e-9")
@@ -198,17 +199,6 @@ class Options(StudyTest):
         self.assertEqual((missed["status"], missed["verdict"]), ("missed the target", "harmful"))
         silent = self.study(*SMALL, "--set", 'algorithm={kind="local_sgd",period=100}', code=3)
         self.assertEqual((silent["arms"][1]["status"], silent["confirmation"]), ("never gossiped", None))
-
-    def test_an_adaptive_optimizer_is_also_compared_with_averaged_gradients(self):
-        """Adam rescales each node's gradient, so with non-IID data the mean of their steps is biased."""
-        optimizer = "optimizer={kind='adam',learning_rate=0.02}"
-        answer = self.study(*SMALL, "--set", optimizer, "--set", "run.steps=200", "--tolerance", "0.01%")
-        self.assertIn("can therefore be worse than DistributedDataParallel", answer["summary"][0])
-        alone = self.folder / "alone.h5"
-        changes = (optimizer, "run.steps=200", "algorithm={kind='allreduce',average='gradients'}")
-        self.run_ok("run", self.scenario(QUADRATIC), "-o", alone, *(word for one in changes for word in ("--set", one)))
-        with h5py.File(alone) as file:
-            self.assertEqual(answer["arms"][-1]["values"][0], file["evaluations/train_loss"][-1])
 
     def test_one_seed_decides_nothing(self):
         arm = self.study("--seeds", 1, "--fractions", 0.5)["arms"][1]
@@ -285,6 +275,7 @@ class Refusals(program.ProgramTest):
             (("--metric", "test_accuracy"), "a quadratic objective has no"),
             (("--metric", "gradient_norm"), "--goal: is needed"),
             (("--tolerance", "0,5%"), "decimal point"),
+            (("--ddp-learning-rate", "0"), "--ddp-learning-rate: found 0"),
         ):
             with self.subTest(words):
                 self.refuses(says, *words)

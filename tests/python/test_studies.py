@@ -90,7 +90,7 @@ class Studies(InFolder):
         done = subprocess.run([os.environ["CONSIM_PROGRAM"], *words], capture_output=True, text=True, check=True)
         with pool() as executor, warned() as notes:
             answer = consim.study(QUADRATIC, **SMALL, output_dir="python", executor=executor, threads=1)
-        self.assertEqual(["butterfly all-reduce was checked" in note for note in notes], [True])
+        self.assertEqual(notes, [])
         self.assertEqual(contents(self.folder / "python"), contents(self.folder / "command"))
         self.assertTrue(done.stdout.startswith(repr(answer)))
         shutil.move("command", "moved")
@@ -102,8 +102,10 @@ class Studies(InFolder):
             own = consim.study(QUADRATIC, **SMALL, rule=rules.LocalSgd(2), output_dir="own")
         keys = {"algorithm": {"kind": "local_sgd", "period": 2}}
         built_in = consim.study(QUADRATIC, **SMALL, set=keys, output_dir="built-in")
-        self.assertEqual(["butterfly all-reduce was checked" in note for note in notes], [True])
+        self.assertEqual(notes, [])
         self.assertTrue(own.arms.equals(built_in.arms))
+        self.assertEqual(list(own.other_collectives.index), ["nccl"])
+        self.assertTrue(own.other_collectives.equals(built_in.other_collectives))
         again = consim.run(own.recommended, rule=rules.LocalSgd(2), set={"seed": 1001})
         self.assertEqual(again.evaluations.train_loss.iloc[-1], own.confirmation["values"].iloc[1][0])
         self.assertEqual(own.arms.rounds["phase-0-uncontrolled"], 0.5)
@@ -116,6 +118,7 @@ class Studies(InFolder):
             ({"seeds": [1, 2, 3]}, "expected the number of seeds"),
             ({"fractions": [2]}, "^fractions: found 2"),
             ({"phases": []}, "is empty"),
+            ({"ddp_learning_rate": 0.1, "optimizer": torch.optim.Adam}, "optimizer= sets its own learning rate"),
             ({"set": {"algorithm.kind": "swift"}}, "is asynchronous"),
         ):
             with self.subTest(says), self.assertRaisesRegex(consim.InputError, says):

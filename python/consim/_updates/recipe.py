@@ -25,6 +25,12 @@ from consim.context import Params, _reading, keyword
 _EXAMPLE = "lambda model: torch.optim.AdamW(model.parameters(), lr=3e-4)"
 
 
+def takes_rate(optimizer: Any) -> bool:
+    """Returns whether the function `optimizer=` has a parameter `lr` without a default."""
+    rate = inspect.signature(optimizer).parameters.get("lr")
+    return rate is not None and rate.default is rate.empty
+
+
 class Recipe:
     """Makes optimizers for a model.
 
@@ -51,8 +57,7 @@ class Recipe:
         self._loss, self.params, self._context = loss, params, keyword(optimizer, 1)
         self.reads: set[str] = set()  # the attributes of its context that the function has read
         self._described: dict[float, tuple[str, float]] = {}
-        rate = inspect.signature(optimizer).parameters.get("lr")
-        self.takes_rate = rate is not None and rate.default is rate.empty
+        self.takes_rate = takes_rate(optimizer)
 
     def describe(self, rate: float) -> tuple[str, float]:
         """Returns the name of the optimizer and its learning rate, for the scenario."""
