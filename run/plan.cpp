@@ -36,11 +36,13 @@ Runs with_pilots(std::vector<WantedRun> wanted) {
       runs.push_back({.scenario = std::move(pilot.scenario),
                       .output = std::move(pilot.output),
                       .belongs_to = i,
-                      .measures = std::move(pilot.reference)});
+                      .measures = std::move(pilot.reference),
+                      .code = wanted[i].code});
     runs.push_back({.scenario = std::move(wanted[i].scenario),
                     .output = std::move(wanted[i].output),
                     .belongs_to = i,
-                    .until = wanted[i].until});
+                    .until = wanted[i].until,
+                    .code = wanted[i].code});
   }
   return runs;
 }
@@ -90,13 +92,17 @@ bool has_cycle(Runs& runs) {
   return true;
 }
 
+// Returns a text that is equal for runs that are identical before `phase`.
+std::string shared_prefix(std::size_t phase, const PlannedRun& run) {
+  return fmt::format("{}\n{}", run.code, prefix_text(phase, run.scenario));
+}
+
 void join_equal_pilots(Runs& runs) {
   std::map<std::string, std::size_t> first;
   for (std::size_t i = 0; i < runs.size(); ++i) {
     PlannedRun& run = runs[i];
     if (!run.is_pilot()) continue;
-    const auto [known, added] =
-        first.try_emplace(prefix_text(phases_run(run.scenario), run.scenario), i);
+    const auto [known, added] = first.try_emplace(shared_prefix(phases_run(run.scenario), run), i);
     if (added) continue;
     run.copy_of = known->second;
     run.needs = {known->second};
@@ -311,7 +317,7 @@ void share_phases(Runs& runs) {
   for (const std::size_t i : in_order(runs)) {
     PlannedRun& run = runs[i];
     for (std::size_t phase = phases_run(run.scenario); phase-- > 1;) {
-      const auto [known, added] = first.try_emplace(prefix_text(phase, run.scenario), i);
+      const auto [known, added] = first.try_emplace(shared_prefix(phase, run), i);
       const bool records = !run.scenario.output.messages.empty();  // so it must run all phases
       if (added || run.begins_at || records || !may_branch(run)) continue;
       PlannedRun& other = runs[known->second];

@@ -72,6 +72,9 @@ struct WantedRun {
   scenarios::Scenario scenario;
   std::filesystem::path output;
   double until = 1;  ///< RunOptions::until
+  /// Identifies custom code, which a scenario may not show. Only runs with the same number share
+  /// phases and pilots.
+  std::size_t code = 0;
 };
 
 struct PlannedRun {
@@ -89,6 +92,7 @@ struct PlannedRun {
   Action action = Action::kStart;
   /// Problems with files that it would read or resume from.
   std::vector<base::Problem> problems = {};
+  std::size_t code = 0;  ///< WantedRun::code
 
   bool is_pilot() const { return measures.has_value(); }
   bool will_run() const { return action != Action::kSkip && action != Action::kLeave; }

@@ -12,7 +12,7 @@ import time
 import traceback
 import uuid
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from consim import _engine, runs, sweep_devices
@@ -65,6 +65,13 @@ class _SharedWork(runs.Work):
         return self.cores if self.cores and not (self.threads or self.processes) else super().workers
 
 
+def with_code(work: runs.Work, code: Mapping[str, Any] | None) -> runs.Work:
+    """Returns the work of an arm with its own `code`. Its loss replaces the sweep's step too, and vice versa."""
+    code = code or {}
+    has_objective = code.get("loss") is not None or code.get("step") is not None
+    return dataclasses.replace(work, **{**dict.fromkeys(["loss", "step"] * has_objective), **code})
+
+
 _open: set[_engine.Sweep] = set()  # the sweeps that may hold locks on their folders
 
 
@@ -87,10 +94,13 @@ class Execution:
     """
 
     def __init__(
-        self, planned: _engine.Sweep, folder: pathlib.Path, executor: Any, work: runs.Work, progress: bool
+        self, planned: _engine.Sweep, folder: pathlib.Path, work: runs.Work, arguments: Mapping[str, Any]
     ) -> None:
-        self.planned, self.executor, self.work, self.progress = planned, executor, work, progress
-        self.bar = Bar(progress, unit="run", desc="trials" if planned.is_tuning else "sweep", miniters=0, smoothing=0)
+        self.planned, self.work = planned, work
+        self.executor, self.progress = arguments["executor"], arguments["progress"]
+        self.arm_code: Mapping[str, Mapping[str, Any]] = arguments.get("arm_code") or {}
+        title = "trials" if planned.is_tuning else "sweep"
+        self.bar = Bar(self.progress, unit="run", desc=title, miniters=0, smoothing=0)
         self.marker = folder / f".sweep-{uuid.uuid4().hex}"
         self.all = planned.runs()
         self.total = sum(run["will_run"] for run in self.all)
@@ -118,7 +128,9 @@ class Execution:
 
     def _prepare_tasks(self) -> None:
         work = dataclasses.replace(self.work, device=sweep_devices.for_executor(str(self.work.device)))
-        self.parcel = parcel.Parcel(vars(work), self.executor, f"{self.marker}{parcel.SUFFIX}")
+        needed = self.arm_code.keys() & {run["arm"] for run in self.all if run["will_run"]}
+        arms = {"arms": {name: dict(self.arm_code[name]) for name in sorted(needed)}} if needed else {}
+        self.parcel = parcel.Parcel({**vars(work), **arms}, self.executor, f"{self.marker}{parcel.SUFFIX}")
         if pools.is_process_pool(self.executor):  # it would pickle later, in another thread
             self.parcel.pack()
         self.marker.touch()
@@ -196,8 +208,9 @@ class Execution:
     def _begin(self, i: int, run: dict[str, Any], begin_from: list[str]) -> list[str]:
         run = {**run, "replaces": _version_of(run["output"]), "is_pilot": self.all[i]["is_pilot"]}
         if self.executor is None:
+            work = with_code(self.work, self.arm_code.get(run["arm"]))
             with Bar(self.progress, desc=self.all[i]["name"], leave=False) as bar:
-                return self._end(i, lambda: _make(run, begin_from, self.work, progress=bar.show))
+                return self._end(i, lambda: _make(run, begin_from, work, progress=bar.show))
         run["cores"] = pools.cores_per_run(self.executor, self.planned.left())
         try:
             self.running[i] = self.executor.submit(_make, run, begin_from, self.parcel, str(self.marker))
@@ -286,7 +299,9 @@ def _make(
     with signals.deferred():  # the exception of a scheduler's handler has to reach the executor
         try:
             with work.opened(report) as (arguments, modes):
-                shared = _SharedWork(**arguments, cores=run["cores"])
+                common = {name: value for name, value in arguments.items() if name != "arms"}
+                code = arguments.get("arms", {}).get(run.get("arm"))
+                shared = _SharedWork(**vars(with_code(runs.Work(**common), code)), cores=run["cores"])
                 outcome = _with_modes(modes, run, lambda: _execute(run, begin_from, shared, marker))
             if run["can_use_gpu"] and not (run["is_script"] or shared.cores or shared.threads or shared.processes):
                 outcome.usage = pools.Usage.since(start, shared.workers)

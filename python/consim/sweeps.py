@@ -9,6 +9,7 @@ required interface. Every machine must have access to `output_dir`."""
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import os
 import pathlib
 import re
@@ -22,23 +23,24 @@ from consim._fingerprint import evidence
 from consim._output import _notes, metric_names
 from consim._resume import identity, rule_state
 from consim._torch import devices, signals, torch_state
-from consim.comparisons import table
+from consim.comparisons import Figure, plot, table
 from consim.results import Result
-from consim.sweep_execution import Execution
+from consim.rule import Rule
+from consim.sweep_execution import Execution, with_code
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from concurrent.futures import Executor
 
-    import pandas
     from torch import Tensor, nn
     from torch.optim import Optimizer
 
     from consim.callbacks import Callback
-    from consim.rule import Rule
 
 # File names for the TOML texts generated from arguments. Stored results have the second as their scenario's name.
 _ARGUMENTS, _DICT = "<arguments>", "run.toml"
+
+_CODE = ("rule", "loss", "step", "optimizer", "scheduler")  # the arguments that an arm can replace
 
 _ONE_INITIALIZATION = (
     "model: all seeds start from the same initial parameters, so their spread leaves out that source of variance; to "
@@ -57,15 +59,32 @@ class Sweep:
         trials: The result of each trial run, by name.
     """
 
+    _has_arms = False  # whether `sweep` has got `arms`
+
     def __init__(self, results: dict[str, Result], failures: dict[str, str]) -> None:
         self.results = results
         self.failures = failures
         self.tuned: dict[str, dict[str, Any]] = {}
         self.trials: dict[str, Result] = {}
 
-    def table(self, *values: str, over_seeds: bool = False) -> pandas.DataFrame:
-        """Compares the sweep's results; see `consim.table` for the arguments and the returned DataFrame."""
-        return table(self.results, *values, over_seeds=over_seeds)
+    def table(self, *values: str, **options: Any) -> Any:
+        """Compares the sweep's results; see `consim.table` for the arguments and the returned table.
+
+        With `arms`, `over_seeds` averages each arm separately, and the column "arm" has its name."""
+        if not (options == {"over_seeds": True} and self._has_arms and self.results):
+            return table(self, *values, **options)
+        import pandas
+
+        arms: dict[str, list[Result]] = {}
+        for name, result in self.results.items():
+            arms.setdefault(name.partition(",")[0], []).append(result)
+        frames = [table(some, *values, over_seeds=True).assign(arm=arm) for arm, some in arms.items()]
+        columns = dict.fromkeys(column for frame in frames for column in frame.columns[-2::-1])  # keys come first
+        return pandas.concat(frames, ignore_index=True)[["arm", *reversed(columns)]]
+
+    def plot(self, *values: str, **options: Any) -> Figure:
+        """Plots the sweep's results; see `consim.plot` for the arguments."""
+        return plot(self, *values, **options)
 
     def __repr__(self) -> str:
         count = len(self.results.keys() | self.failures.keys())
@@ -89,6 +108,7 @@ class Warner:
 def sweep(
     scenario: runs.Scenario,
     *,
+    arms: Mapping[str, Mapping[str, Any]] | None = None,
     axes: Mapping[str, Sequence[Any]] | None = None,
     tune: Mapping[str, Any] | None = None,
     set: Mapping[str, Any] | None = None,
@@ -124,7 +144,12 @@ def sweep(
     After an interruption, call `sweep` again: it skips finished runs and resumes the rest.
 
     Args:
-        scenario: A scenario as for `consim.run`. Without `axes` and `tune`, a path names a sweep file (docs/sweeps.md).
+        scenario: A scenario as for `consim.run`. Without `arms`, `axes` and `tune`, a path names a sweep file
+            (docs/sweeps.md).
+        arms: Named variants, each of which is tuned separately and runs on the whole grid. An arm is a dict of keys to
+            override, which apply after `set`. Its entries "rule", "loss", "step", "scheduler" and "optimizer" (unless
+            that is a dict of keys) replace the arguments of these names, and None removes one. Its entries "axes" and
+            "tune" have the keys and values of its own axes and search grid.
         axes: Keys and their values; every combination is a run.
         tune: The `[tune]` table of a sweep file, as a dict.
         set: Keys to override in all runs.
@@ -171,9 +196,124 @@ def sweep(
         >>> tune = {"axes": {"optimizer.learning_rate": [0.01, 0.1, 1.0]}, "seeds": [101], "lowest": "train_loss"}
         >>> done = consim.sweep("quadratic-ring", axes={"seed": [1, 2]}, tune=tune, output_dir="results")
         >>> best = done.tuned[""]["optimizer.learning_rate"]
+        >>> arms = {"ddp": {"algorithm": {"kind": "allreduce"}}, "mine": {"rule": consim.Rule}}
+        >>> list(consim.sweep("quadratic-ring", arms=arms, output_dir="methods").results)
+        ['ddp', 'mine']
     """
+    arguments = dict(locals())
+    tune = tune and _with_metrics(tune, metrics)
     with signals.deferred():
-        return execute(dict(locals()), _source(scenario, axes, tune and _with_metrics(tune, metrics)))
+        tables, arguments["arm_code"] = (None, None) if arms is None else _arms(arms, arguments)
+        return execute(arguments, _source(scenario, axes, tune, tables))
+
+
+def split_arm(name: str, arm: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Returns the scenario keys of an arm, with graphs as a scenario file has them, and its own code by argument."""
+    if not isinstance(name, str) or not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._+-]{0,59}", name):
+        raise _engine.InputError(
+            f'arms: found the name {name!r}; expected at most 60 letters, digits and "._+-", starting with a letter '
+            "or a digit, since files are named after it"
+        )
+    if not isinstance(arm, Mapping) or not all(isinstance(key, str) for key in arm):
+        raise _engine.InputError(
+            f'arms: {name}: found {arm!r}; expected a dict of scenario keys and code, such as {{"rule": MyRule}}'
+        )
+    keys, code = {}, {}
+    shared = {field.name for field in dataclasses.fields(runs.Work)} - {"params", *_CODE}
+    for key, value in arm.items():
+        if key in shared:
+            raise _engine.InputError(f"arms: {name}: {key}: all arms share it; an arm can replace {', '.join(_CODE)}")
+        if key not in _CODE or (key == "optimizer" and isinstance(value, Mapping)):
+            keys[key] = value
+        elif value is None or callable(value) or (key == "rule" and isinstance(value, Rule)):
+            code[key] = value
+        else:
+            expected = {"rule": "a subclass of consim.Rule", "optimizer": "a function, a dict of keys"}
+            raise _engine.InputError(
+                f"arms: {name}: {key}: found {value!r}; expected {expected.get(key, 'a function')} or None"
+            )
+    try:
+        _engine.toml(keys := runs.with_graphs(keys))
+    except _engine.InputError as error:
+        raise _engine.InputError(f"arms: {name}: {error}") from None
+    return keys, code
+
+
+def _arms(arms: Any, arguments: Mapping[str, Any]) -> tuple[list[dict[str, Any]], dict[str, dict[str, Any]]]:
+    """Returns the [[arms]] of the sweep file, and the code of those that have their own."""
+    if not isinstance(arms, Mapping) or not arms:
+        raise _engine.InputError(f'arms: found {arms!r}; expected a dict of arms by name, such as {{"baseline": {{}}}}')
+    tables, codes = [], {}
+    for name, arm in arms.items():
+        grids = {key: _axes(arm[key]) for key in ("axes", "tune") if isinstance(arm, Mapping) and key in arm}
+        keys, code = split_arm(name, {key: arm[key] for key in arm if key not in grids} if grids else arm)
+        algorithm = keys.get("algorithm.kind", keys.get("algorithm"))
+        kind = algorithm.get("kind") if isinstance(algorithm, Mapping) else algorithm
+        if kind not in (None, "given") and code.get("rule", arguments["rule"]) is not None:
+            advice = "remove one of them" if "rule" in code else 'add "rule": None to the arm'
+            raise _engine.InputError(f'arms: {name}: algorithm.kind: found "{kind}" although a rule is given; {advice}')
+        # The keys in a table that an arm replaces aren't tuned, but every optimizer has a learning rate.
+        if "optimizer" in keys and "learning_rate" not in repr([keys, grids]):
+            grid = _axes((arguments["tune"] or {}).get("axes", {}))
+            rates = {key: values for key, values in grid.items() if key.startswith("optimizer.learning_rate")}
+            grids["tune"] = {**rates, **grids.get("tune", {})}
+        tables.append({"name": name, "set": _changes(keys, arguments["model"]), **grids})
+        codes.update({name: code} if code else {})
+    return tables, codes
+
+
+def _changes(keys: Mapping[str, Any], model: Any) -> dict[str, Any]:
+    """Returns overrides for the engine. A whole `workload` replaces the one that was completed for a custom model."""
+    changes = runs.with_graphs(keys)
+    if model is not None and isinstance(changes.get("workload"), Mapping):
+        changes["workload"] = {"dataset": "given", "model": "given", **changes["workload"]}
+    return changes
+
+
+class _Parts:
+    """Makes the task, the rule and the labels with which the engine plans the points of an arm.
+
+    Attributes:
+        codes: For each arm, a number for its code and whether that has a rule. "" stands for arms without their own.
+        is_custom: Whether any point has custom code.
+        notes: Warnings about the results that are reused.
+    """
+
+    def __init__(self, work: runs.Work, arguments: Mapping[str, Any], folder: pathlib.Path) -> None:
+        self._work, self._arguments, self._folder = work, arguments, folder
+        self._code = {"": {}, **{name: code for name, code in (arguments.get("arm_code") or {}).items() if code}}
+        self.codes: dict[str, tuple[int, bool]] = {}
+        numbers: dict[tuple[int, ...], int] = {}
+        for name, code in self._code.items():
+            own = with_code(work, code)
+            objects = tuple(id(getattr(own, argument)) for argument in _CODE)
+            self.codes[name] = numbers.setdefault(objects, len(numbers)), own.rule is not None
+        self.is_custom = work.model is not None or work.rule is not None or len(self._code) > 1
+        self.notes: list[str] = []
+        self._seeded: dict[str, runs.Work] = {}  # only for the latest params, to keep only one model
+        self._made: dict[int, tuple[Any, ...]] = {}
+
+    def __call__(self, arm: str, params: dict[str, Any], clients: int = 0) -> tuple[Any, ...]:
+        work, arm = self._work.for_params(params, clients), arm if arm in self._code else ""
+        if (key := repr((params, work.clients))) not in self._seeded:
+            self._made.clear()
+            self._seeded = {key: work.for_seed(identity.REFERENCE_SEED)}
+        if (number := self.codes[arm][0]) not in self._made:
+            self._made[number] = self._make(with_code(self._seeded[key], self._code[arm]), arm)
+        return self._made[number]
+
+    def _make(self, work: runs.Work, arm: str) -> tuple[Any, ...]:
+        try:
+            task, rule = runs.task_of(work), runs.instance_of(work.rule, work.params)
+        except _engine.InputError as error:
+            raise _engine.InputError(f"arms: {arm}: {error}") if arm else error from None
+        is_plain = task is None and rule is None and any(has_rule for _, has_rule in self.codes.values())
+        own = identity.Identity(task, rule, None if is_plain else work.version)  # the version is that of other arms
+        keys = [self._arguments.get(name) for name in ("scenario", "axes", "set", "arms")]
+        has_arms = self._arguments.get("arm_code") is not None
+        found = identity.of_sweep(own, self._folder, keys, self._arguments["overwrite"], has_arms)
+        found.notes = self.notes
+        return task, rule and rule_state.Instances(rule), found.labels
 
 
 def execute(
@@ -182,18 +322,19 @@ def execute(
     warn_once: Warner | None = None,
     study: _engine.Study | None = None,
 ) -> Sweep:
-    """Runs the sweep in `source` with the arguments of `sweep`. It may be a stage of a `study`."""
+    """Runs the sweep in `source` with the arguments of `sweep`. It may be a stage of a `study`.
+
+    The optional argument "arm_code" maps the names of arms to their own code, as `split_arm` returns it. Arms share
+    phases only if their code consists of the same objects."""
     work = runs.Work.of(arguments)
-    pools.prepare(arguments["executor"], vars(work))
+    pools.prepare(arguments["executor"], {**vars(work), "arms": arguments.get("arm_code")})
     folder = pathlib.Path(arguments["output_dir"]).absolute()
     if folder.is_file():
         raise _engine.InputError(f"output_dir: {folder} is a file; expected a folder")
     set, tune, overwrite = arguments["set"], arguments["tune"], arguments["overwrite"]
-    model, rule, retry_failed = work.model, work.rule, arguments["retry_failed"]
+    model, retry_failed = work.model, arguments["retry_failed"]
     warn_once = warn_once or Warner()
-    how: dict[str, Any] = {"set": runs.with_graphs(set or {}), "retry_failed": retry_failed, "overwrite": overwrite}
-    if model is not None and isinstance(how["set"].get("workload"), Mapping):  # it replaces the completed table
-        how["set"]["workload"] = {"dataset": "given", "model": "given", **how["set"]["workload"]}
+    how: dict[str, Any] = {"set": _changes(set or {}, model), "retry_failed": retry_failed, "overwrite": overwrite}
     program_notes: list[str] = []
     if work.program is not None:
         how["set"]["script.function"], program_notes = _program_name(work)
@@ -204,35 +345,19 @@ def execute(
 
     if work.local_test is not None and "local_test" in repr(tune):
         warn(["tune: trials are compared on local_test, which validation samples don't replace; pass validation sets"])
-    reuse_notes: list[str] = []
-    latest: dict[str, tuple[Any, ...]] = {}
-
-    def parts_of(values: dict[str, Any], clients: int = 0) -> tuple[Any, ...]:
-        """Returns the task, the rule and the labels of the points with these params. It keeps only one model."""
-        own = work.for_params(values, clients)
-        if (key := repr((values, own.clients))) not in latest:
-            task, made = runs.task_of(own.for_seed(identity.REFERENCE_SEED)), runs.instance_of(rule, own.params)
-            keys = [arguments["scenario"], arguments["axes"], set]
-            found = identity.of_sweep(identity.Identity(task, made, work.version), folder, keys, overwrite)
-            latest.clear()
-            latest[key] = task, made and rule_state.Instances(made), found.labels
-            found.notes = reuse_notes
-        return latest[key]
-
+    parts = _Parts(work, arguments, folder)
     with _planning(work, source) as notes:
-        if not (is_custom := model is not None or rule is not None):
-            parts_of({})  # reports the arguments that need custom code
-        how.update(parts_of=parts_of if is_custom else None, has_model=model is not None)
+        if not parts.is_custom:
+            parts("", {})  # reports the arguments that need custom code
+        how.update(parts_of=parts if parts.is_custom else None, has_model=model is not None, codes=parts.codes)
         params = runs.settings(None, arguments["params"])
-        planned = _engine.Sweep(
-            **source, **how, params=params, folder=str(folder), study=study, has_rule=rule is not None
-        )
+        planned = _engine.Sweep(**source, **how, params=params, folder=str(folder), study=study)
     folder.mkdir(parents=True, exist_ok=True)
     if study is not None:
         study.write_sweep()
     while True:
-        warn([*notes, *planned.notes(), *reuse_notes])
-        with Execution(planned, folder, arguments["executor"], work, arguments["progress"]) as stage:
+        warn([*notes, *planned.notes(), *parts.notes])
+        with Execution(planned, folder, work, arguments) as stage:
             warn(program_notes if stage.reused else [])
             warn(stage.run())
         signals.raise_held()
@@ -243,6 +368,7 @@ def execute(
                 break
     results, initializations = _results([*planned.trials(), *stage.all], work)
     done = _outcome(planned, stage, results)
+    done._has_arms = arguments.get("arms") is not None
     seeds = {run["seed"] for run in stage.all if run["uses_initialization"]}
     starts = [initializations[seed] for seed in seeds & initializations.keys()]
     if len(starts) > 1 and all(one == starts[0] for one in starts):
@@ -269,14 +395,17 @@ def _program_name(work: runs.Work) -> tuple[str, list[str]]:
 
 
 def _source(
-    scenario: runs.Scenario, axes: Mapping[str, Sequence[Any]] | None, tune: Mapping[str, Any] | None
+    scenario: runs.Scenario,
+    axes: Mapping[str, Sequence[Any]] | None,
+    tune: Mapping[str, Any] | None,
+    arms: list[dict[str, Any]] | None = None,
 ) -> dict[str, Any]:
     """Returns the sweep file, or TOML texts of a sweep and its base with paths relative to the working directory.
 
     File names are absolute, since the sweep reads them again after its trials, which may change that directory."""
     if isinstance(scenario, Mapping):
         base, base_text = _DICT, _engine.toml(runs.with_graphs(scenario))
-    elif axes is None and tune is None:
+    elif axes is None and tune is None and arms is None:
         file = pathlib.Path(scenario).absolute() if os.path.isfile(scenario) else scenario  # or else an example
         return {"file": os.fspath(file), "text": None, "base_text": None}
     else:
@@ -286,7 +415,8 @@ def _source(
         keys["tune"] = {**tune, "axes": _axes(tune.get("axes", {}))}
         if isinstance(tune.get("seeds"), range):
             keys["tune"]["seeds"] = list(tune["seeds"])
-    return {"file": os.path.abspath(_ARGUMENTS), "text": _engine.toml(keys), "base_text": base_text}
+    text = _engine.toml(keys if arms is None else {**keys, "arms": arms})
+    return {"file": os.path.abspath(_ARGUMENTS), "text": text, "base_text": base_text, "arms_last": arms is not None}
 
 
 def _with_metrics(tune: Mapping[str, Any], metrics: Any) -> dict[str, Any]:
@@ -297,6 +427,8 @@ def _with_metrics(tune: Mapping[str, Any], metrics: Any) -> dict[str, Any]:
 
 
 def _axes(axes: Mapping[str, Sequence[Any]]) -> dict[str, list[Any]]:
+    if not isinstance(axes, Mapping):
+        raise TypeError(f"axes: found {axes!r}; expected a dict of keys and their values")
     for key, values in axes.items():
         if not isinstance(values, Iterable):
             raise TypeError(f"axes: {key}: found {values!r}; expected a list of values")
@@ -310,10 +442,24 @@ def _in_terms_of_arguments(message: str, source: Mapping[str, Any]) -> str:
         for name in (_ARGUMENTS, _DICT):
             message = message.replace(source["file"].removesuffix(_ARGUMENTS) + name, name)
     message = re.sub(rf"{_ARGUMENTS}{place}(?=tune|base)", "", message)
+    if source.get("arms_last"):
+        message = _in_terms_of_arms(message, source["text"])
     message = re.sub(rf"{_ARGUMENTS}{place}", "axes: ", message)
     if source["base_text"] is not None:
         message = re.sub(rf"(?m)^{re.escape(_DICT)}{place}", "", message)
     return message
+
+
+def _in_terms_of_arms(message: str, text: str) -> str:
+    """Replaces the positions within the arms of a generated sweep, which are on one line, by the names of these."""
+    *before, line = text.rstrip().split("\n")
+    starts = {found.start(): found[1] for found in re.finditer(r'{ name = "([^"]+)", set = ', line)}
+
+    def arm_at(place: re.Match[str]) -> str:
+        return f"arms: {[name for start, name in starts.items() if start < int(place[1])][-1]}: "
+
+    message = re.sub(rf"{_ARGUMENTS}:{len(before) + 1}:(\d+): (arms\.\d+\.(set\.)?)?", arm_at, message)
+    return re.sub(rf"(, set)? in line {len(before) + 1}\b", " of an arm", message)
 
 
 @contextlib.contextmanager

@@ -1,13 +1,17 @@
 #include "python/engine/sweep.h"
 
 #include <fmt/format.h>
+#include <nanobind/stl/map.h>
 #include <nanobind/stl/optional.h>
+#include <nanobind/stl/pair.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <string>
 #include <utility>
@@ -45,10 +49,17 @@ bool uses_initialization(const Scenario& scenario) {
   return workload != nullptr && !workload->start_from && !scenario.run.timing_only;
 }
 
-std::set<std::string> varied_keys(const std::vector<SweepPoint>& points) {
+// The number of each arm's custom code, and whether that has a rule. "" stands for all other arms.
+using Codes = std::map<std::string, std::pair<std::size_t, bool>>;
+
+const Codes::mapped_type& code_of(const Codes& codes, const std::string& arm) {
+  return codes.at(codes.contains(arm) ? arm : "");
+}
+
+std::set<std::string> varied_keys(const std::vector<SweepPoint*>& points) {
   std::set<std::string> keys;
-  for (const SweepPoint& point : points)
-    for (const auto& difference : differences(points.front().scenario, point.scenario))
+  for (const SweepPoint* point : points | std::views::drop(1))
+    for (const auto& difference : differences(points.front()->scenario, point->scenario))
       keys.insert(difference.key);
   return keys;
 }
@@ -71,11 +82,12 @@ std::string name_of_run(const run::Batch& batch, const run::PlannedRun& one) {
 /// A sweep in stages: the trial runs, if it tunes hyperparameters, and then its points.
 class Sweep {
  public:
-  /// `parts_of` returns the task, the rule and the labels for a dict of params and a number of
-  /// clients. It is None if the sweep has no custom code. `study` is null unless it is a study's.
-  Sweep(scenarios::SweepRequest sweep, nb::object parts_of, const run::Existing& existing,
-        const run::Study* study) try
-      : parts_of_(std::move(parts_of)) {
+  /// `parts_of` returns the task, the rule and the labels for an arm, a dict of params and a
+  /// number of clients. It is None if the sweep has no custom code. `study` is null unless it is a
+  /// study's.
+  Sweep(scenarios::SweepRequest sweep, nb::object parts_of, Codes codes,
+        const run::Existing& existing, const run::Study* study) try
+      : parts_of_(std::move(parts_of)), codes_(std::move(codes)) {
     std::vector<SweepPoint> points = run::load_points(sweep, &notes_);
     run::require_known_version(sweep.directory, run::Claims::kOfThisProcess);
     run::BatchRequest request{.sweep = std::move(sweep)};
@@ -107,7 +119,8 @@ class Sweep {
       if (!folder_->has_locks()) notes_.push_back(run::note_on_missing_locks(path.string()));
       if (is_tuning()) trials_folder_.emplace(plan_.trials.directory);
     }
-    if (!plan_.tuned.empty()) write_tuning(plan_.tuned, path);
+    // The folder may also have the tuned values of other arms.
+    if (!plan_.tuned.empty()) write_tuning(plan_.tuned, path, !plan_.trials.points[0].arm.empty());
     schedule_.emplace(runs, folder_ ? &*folder_ : nullptr,
                       run::ScheduleOptions{.retry_failed = plan_.request.existing.retry_failed,
                                            .awaits_others = true,
@@ -121,7 +134,8 @@ class Sweep {
     for (const std::size_t i : schedule_.value().claim_ready(slots).claimed) {
       nb::list trunks;
       if (const auto trunk = schedule_->trunk_of(i); !trunk.empty()) trunks.append(trunk.string());
-      claimed[nb::int_(i)] = nb::make_tuple(task_of_run(plan_.stage().runs[i]), trunks);
+      claimed[nb::int_(i)] =
+          nb::make_tuple(task_of_run(plan_.stage(), plan_.stage().runs[i]), trunks);
     }
     return claimed;
   }
@@ -176,19 +190,27 @@ class Sweep {
 
  private:
   run::Batch plan(std::vector<SweepPoint> points, const run::Existing& existing) {
-    if (!parts_of_.is_none()) put_given(points);
+    std::map<std::size_t, std::vector<SweepPoint*>> by_code;
+    for (SweepPoint& point : points) {
+      point.code = code_of(codes_, point.arm).first;
+      by_code[point.code].push_back(&point);
+    }
+    for (const auto& [code, some] : by_code)
+      if (!parts_of_.is_none()) put_given(some);
     run::Batch batch = run::unchecked_batch(std::move(points), existing);
     require_fit(batch, "overwrite=True reruns them; or choose another output_dir");
     return batch;
   }
 
-  void put_given(std::vector<SweepPoint>& points) {
+  // The points have the same custom code.
+  void put_given(const std::vector<SweepPoint*>& points) {
     std::set<std::string> lost = varied_keys(points);
-    for (SweepPoint& point : points) {
+    for (SweepPoint* const one : points) {
+      SweepPoint& point = *one;
       nb::dict params;
       for (const auto& [name, text] : point.scenario.params)
         params[name.c_str()] = to_python(description::parse_value(text, {}).value());
-      const nb::object parts = parts_of_(params, clients(point.scenario));
+      const nb::object parts = parts_of_(point.arm, params, clients(point.scenario));
       const Given given{parts[0], parts[1], nb::none(), parts[2]};
       if (!given.task.is_none()) require_model_workload(point);
       put(given, point.scenario);
@@ -203,8 +225,9 @@ class Sweep {
   }
 
   // Returns the first argument of sweep_execution._make, whose keys queued jobs rely on.
-  static nb::dict task_of_run(const run::PlannedRun& one) {
+  static nb::dict task_of_run(const run::Batch& batch, const run::PlannedRun& one) {
     nb::dict entry;
+    entry["arm"] = batch.point_of(one).arm;
     entry["scenario"] = scenarios::to_toml_as_spelled(one.scenario);
     entry["output"] = one.output.string();
     entry["starts_over"] = one.action == run::Action::kAgain;
@@ -218,7 +241,7 @@ class Sweep {
   static nb::list runs_of(const run::Batch& batch) {
     nb::list all;
     for (const run::PlannedRun& one : batch.runs) {
-      nb::dict entry = task_of_run(one);
+      nb::dict entry = task_of_run(batch, one);
       entry["name"] = name_of_run(batch, one);
       entry["seed"] = one.scenario.seed;
       entry["uses_initialization"] = uses_initialization(one.scenario);
@@ -233,6 +256,7 @@ class Sweep {
   }
 
   nb::object parts_of_;
+  Codes codes_;
   std::vector<std::string> notes_;
   run::TunedBatch plan_;
   std::optional<run::SharedFolder> folder_;
@@ -249,7 +273,7 @@ void bind_sweep(nb::module_& module) {
           [](Sweep* place, const std::string& file, std::optional<std::string> text,
              std::optional<std::string> base_text, const std::string& folder, const nb::dict& set,
              const nb::dict& params, nb::object parts_of, bool has_model, bool retry_failed,
-             bool overwrite, const run::Study* study, bool has_rule) {
+             bool overwrite, const run::Study* study, const Codes& codes, bool arms_last) {
             scenarios::SweepRequest sweep{.file = file, .directory = folder};
             sweep.overrides = settings_of(set);
             sweep.complete_base = [has_model, own = settings_of(params)](const auto& base) {
@@ -258,15 +282,17 @@ void bind_sweep(nb::module_& module) {
               changes.insert(changes.end(), own.begin(), own.end());
               return changes;
             };
-            if (has_rule) sweep.complete_point = missing_kind;
+            sweep.complete_point = missing_kind;
+            sweep.completes_arm = [codes](const auto& arm) { return code_of(codes, arm).second; };
+            sweep.arms_last = arms_last;
             sweep.text = std::move(text);
             sweep.base_text = std::move(base_text);
-            new (place) Sweep(std::move(sweep), std::move(parts_of),
+            new (place) Sweep(std::move(sweep), std::move(parts_of), codes,
                               {.retry_failed = retry_failed, .replace_others = overwrite}, study);
           },
           "file"_a, "text"_a.none(), "base_text"_a.none(), "folder"_a, "set"_a, "params"_a,
           "parts_of"_a.none(), "has_model"_a, "retry_failed"_a, "overwrite"_a, "study"_a.none(),
-          "has_rule"_a = false)
+          "codes"_a, "arms_last"_a = false)
       .def_prop_ro("is_tuning", &Sweep::is_tuning)
       .def("notes", &Sweep::notes)
       .def("begin_stage", &Sweep::begin_stage)

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <map>
 #include <set>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "base/option_names.h"
 #include "run/assembly/machine.h"
 #include "run/assembly/phases.h"
+#include "run/inputs/stored_run.h"
 #include "run/problems.h"
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/load.h"
@@ -91,6 +93,37 @@ void add_located(scenarios::PointProblems& problems, const scenarios::SweepPoint
   for (const base::Problem& problem : found) problems.add(point.name, locate(problem, point));
 }
 
+// Returns whether the folder has results of a tuned point that are named after its tuned values
+// alone, without the base's name, as earlier releases wrote them.
+bool has_former_name(const scenarios::SweepPoint& point) {
+  const std::string& tuned = point.name_without_seed;
+  const auto folder = std::filesystem::path(*point.scenario.output.path).parent_path();
+  std::error_code absent;
+  bool found = false;
+  base::AllProblems ignored;  // planning reports an unreadable result
+  for (const auto& entry : std::filesystem::directory_iterator(folder, absent))
+    if (const std::filesystem::path& file = entry.path();
+        !found && file.extension() == ".h5" &&
+        (file.stem() == tuned || file.stem().string().starts_with(tuned + ",seed=") ||
+         file.stem().string().starts_with(tuned + ".pilot-")))
+      ignored.of([&] {
+        found = StoredRun(results::read_description(file)).scenario().name.starts_with(tuned);
+      });
+  return found;
+}
+
+// Keeps such results reusable, and gives further seeds the same name.
+void keep_former_names(std::vector<scenarios::SweepPoint>& points) {
+  std::map<std::string, bool> is_former;
+  for (scenarios::SweepPoint& point : points) {
+    const std::string& tuned = point.name_without_seed;
+    if (!point.tunes.empty() || !point.scenario.name.ends_with("," + tuned)) continue;
+    const auto [known, added] = is_former.try_emplace(tuned);
+    if (added) known->second = has_former_name(point);
+    if (known->second) point.scenario.name = tuned;
+  }
+}
+
 }  // namespace
 
 std::ptrdiff_t Batch::to_run() const {
@@ -113,9 +146,10 @@ std::vector<double> saved_fractions(const Batch& batch) {
 }
 
 Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing) {
+  keep_former_names(points);
   std::vector<WantedRun> wanted;
   for (const scenarios::SweepPoint& point : points)
-    wanted.push_back({point.scenario, *point.scenario.output.path, point.until});
+    wanted.push_back({point.scenario, *point.scenario.output.path, point.until, point.code});
   Batch batch{std::move(points), plan(std::move(wanted), existing), {}};
   batch.times.resize(batch.runs.size());
   return batch;

@@ -154,6 +154,19 @@ FeatureTable values_of(const std::vector<ComparedRun>& runs, const Texts& keys,
   return table;
 }
 
+// Returns the arm of each run, or empty texts unless arms meet in a group of equal `known` texts.
+Texts arms_of(const std::vector<ComparedRun>& runs, const Texts& known) {
+  Texts arms;
+  std::map<std::string, std::string> first;
+  bool meet = false;
+  for (std::size_t run = 0; run < runs.size(); ++run) {
+    arms.push_back(parts_of_name(runs[run].scenario.name, with_key)[""]);
+    if (!arms.back().empty())
+      meet |= first.try_emplace(known[run], arms.back()).first->second != arms.back();
+  }
+  return meet ? arms : Texts(runs.size());
+}
+
 // Returns the features that distinguish runs with the same column and x value.
 FeatureTable distinguishing_values(const std::vector<ComparedRun>& runs, const LabelKeys& labels,
                                    ValueFormatter format_value) {
@@ -169,7 +182,12 @@ FeatureTable distinguishing_values(const std::vector<ComparedRun>& runs, const L
   }
   Texts known = axis_values(runs, labels.axis);
   for (std::size_t run = 0; run < runs.size(); ++run) known[run] += '\n' + runs[run].column;
-  FeatureTable table(runs.size());
+  FeatureTable table;
+  const Texts arms = arms_of(runs, known);
+  for (std::size_t run = 0; run < runs.size(); ++run) {
+    table.push_back({arms[run]});
+    known[run] += '\n' + arms[run];
+  }
   for (const std::size_t feature : distinguishing_features(all, known))
     for (std::size_t run = 0; run < runs.size(); ++run) table[run].push_back(all[run][feature]);
   return table;

@@ -5,7 +5,8 @@
 //
 // Without `by`, labels use the parts of the run names that sweeps generate ("dsgd,family=ring"). If
 // those are ambiguous, the keys in which the runs differ are added, then the numerics versions.
-// Anything that the run's `column` or the x-axis key already shows is omitted.
+// Anything that the run's `column` or the x-axis key already shows is omitted. Among several arms,
+// each keeps its name, even if a tuned value or its own axis would distinguish it.
 #pragma once
 
 #include <string>

@@ -9,7 +9,6 @@
 #include <ranges>
 #include <set>
 #include <sstream>
-#include <tuple>
 #include <utility>
 
 #include "base/description/document.h"
@@ -22,34 +21,6 @@
 #include "scenarios/schema/sweep_schema.h"
 
 namespace consim::scenarios {
-
-PointProblems::PointProblems(std::string sweep) : sweep_(std::move(sweep)) {}
-
-void PointProblems::add(const std::string& point, const base::Problem& problem) {
-  const auto [known, added] = index_.try_emplace(to_string(problem), problems_.size());
-  if (added) problems_.push_back({problem, point, 0});
-  ++problems_[known->second].count;
-}
-
-void PointProblems::add(const std::string& point, const base::InputError& error) {
-  for (const base::Problem& problem : error.problems()) add(point, problem);
-}
-
-void PointProblems::throw_if_any(std::size_t points) const {
-  std::vector<base::Problem> all;
-  for (const Seen& seen : problems_) {
-    all.push_back(seen.problem);
-    if (seen.count == points) continue;
-    all.back().what += " (in " + seen.first;
-    if (seen.count > 1) all.back().what += fmt::format(" and {} more", seen.count - 1);
-    all.back().what += ')';
-  }
-  // List the base scenario's problems first, since they don't depend on the swept values.
-  std::ranges::stable_sort(all, {}, [&](const base::Problem& problem) {
-    return std::tuple(problem.file == sweep_, problem.line, problem.column);
-  });
-  if (!all.empty()) throw base::InputError(std::move(all));
-}
 
 using namespace description;
 
@@ -195,6 +166,8 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
         choices_(request.choices),
         only_(request.only),
         complete_point_(request.complete_point),
+        completes_arm_(request.completes_arm),
+        arms_last_(request.arms_last),
         sweep_(parse_sweep(sweep.text, file_.string())),
         problems_(file_.string()) {
     const NamedText base = named_base(request);
@@ -220,7 +193,8 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
       points.push_back({.name = draft.name,
                         .scenario = {},
                         .name_without_seed = draft.name_without_seed,
-                        .tunes = draft.tunes});
+                        .tunes = draft.tunes,
+                        .arm = draft.arm->name});
       for (std::size_t i = draft.first_tuned; i < draft.after_tuned; ++i)
         points.back().tuned.push_back({draft.axes[i]->key, draft.axes[i]->place, draft.value(i)});
       points.back().place_of = [self = shared_from_this(), &draft](const std::string& key) {
@@ -378,10 +352,14 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
   Value document(const Draft& draft, Report& report) const {
     Value root = document_;
     for (const Change& change : sweep_.set) apply_change(root, placed(change, kSet), report);
-    for (const Change& change : draft.arm->set) apply_change(root, placed(change, kArmSet), report);
+    const auto apply_arm = [&] {
+      for (const Change& one : draft.arm->set) apply_change(root, placed(one, kArmSet), report);
+    };
+    if (!arms_last_) apply_arm();
     const int after_axes = kFirstAxis + static_cast<int>(draft.axes.size());
     for (const Change& change : overrides_)
       apply_change(root, placed(change, after_axes + change.place.source), report);
+    if (arms_last_) apply_arm();
     for (std::size_t i = 0; i < draft.axes.size(); ++i) {
       if (of_trials_ && i == draft.first_tuned)
         for (const Change& change : sweep_.tuning->set)
@@ -391,7 +369,8 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
                           kFirstAxis + static_cast<int>(i)),
                    report);
     }
-    if (complete_point_) complete(root, complete_point_(root));
+    if (complete_point_ && (!completes_arm_ || completes_arm_(draft.arm->name)))
+      complete(root, complete_point_(root));
     move_keys(root, moved_scenario_keys(), report);
     put_references(root, draft, report);
     return root;
@@ -404,8 +383,10 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
         read_scenario(root, {.file = base_.string(), .directory = base_.parent_path()}, report);
     for (const std::string& note : report.notes())
       if (std::ranges::find(notes_, note) == notes_.end()) notes_.push_back(note);
-    if (!names_itself(draft) && !draft.name_without_seed.empty())
-      scenario.name = draft.name_without_seed;
+    if (!names_itself(draft) && !draft.name_without_seed.empty()) {
+      const bool keeps_name = draft.tunes.empty() && find_value(root, "name") != nullptr;
+      scenario.name = (keeps_name ? scenario.name + "," : "") + draft.name_without_seed;
+    }
     scenario.output.path = output(draft.name);
     return scenario;
   }
@@ -505,6 +486,8 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
   Choices choices_;
   std::vector<std::string> only_;
   decltype(SweepRequest::complete_point) complete_point_;
+  decltype(SweepRequest::completes_arm) completes_arm_;
+  bool arms_last_;
   std::vector<Change> overrides_;
   std::vector<std::string> override_sources_;
   SweepText sweep_;

@@ -43,6 +43,7 @@
 // Guarantees: points are valid scenarios in file order, each with a unique name and output path.
 // Reference runs are checked later, by run/plan.h. Unless `name` is set, a point's scenario is
 // named after its result file without the seed, so runs that differ only in the seed share a name.
+// If that has only tuned values, they follow the base's own `name`, as in "proposed,peak=0.1".
 //
 // Errors: one InputError with all problems, first in the sweep file's structure and then in the
 // points' scenarios. A problem that several points share is reported once; unless all points have
@@ -107,7 +108,9 @@ struct SweepPoint {
   std::string name_without_seed = {};
   std::string tunes = {};                       ///< name without seed and tuned values
   std::vector<description::Change> tuned = {};  ///< the tuned hyperparameter values
-  double until = 1;  ///< fraction of the steps after which a trial pauses
+  double until = 1;      ///< fraction of the steps after which a trial pauses
+  std::string arm = {};  ///< name of its arm; empty in a sweep without arms
+  std::size_t code = 0;  ///< the caller's number for its custom code, as in run::WantedRun
 };
 
 /// The trial runs of a hyperparameter search.
@@ -139,6 +142,9 @@ struct SweepRequest {
   std::function<std::vector<std::string>(const NamedText& base)> complete_base = {};
   /// Likewise for the document of each point, after all changes.
   std::function<std::vector<std::string>(const description::Value& point)> complete_point = {};
+  /// Selects the arms, by name, to which `complete_point` applies. By default, it applies to all.
+  std::function<bool(const std::string& arm)> completes_arm = {};
+  bool arms_last = false;  ///< whether an arm's `set` applies after `overrides` instead of before
 };
 
 /// Expands a sweep to its points. Parses one scenario per point, about 1 ms each. `notes` works as

@@ -442,9 +442,13 @@ def of_run(
     return lambda _: outputs.labels(str(output)) if resumes else outputs.new_labels(), outputs.notes
 
 
-def of_sweep(identity: Identity, folder: pathlib.Path, keys: Any, overwrite: bool) -> Outputs:
-    """The outputs of a sweep. `keys` are the arguments that make up its scenarios."""
-    nearby = [*sorted(folder.glob("*.h5")), *sorted(folder.glob("trials/*.h5")), *_mentioned(keys, pathlib.Path())]
+def of_sweep(identity: Identity, folder: pathlib.Path, keys: Any, overwrite: bool, has_arms: bool = False) -> Outputs:
+    """The outputs of a sweep. `keys` are the arguments that make up its scenarios.
+
+    A version matches any code, so with one, arms that may have their own code don't adopt each other's names."""
+    patterns = [] if has_arms and identity.version is not None else ["*.h5", "trials/*.h5"]
+    nearby = [path for pattern in patterns for path in sorted(folder.glob(pattern), key=str)]
+    nearby += _mentioned(keys, pathlib.Path())
     return Outputs(identity, nearby, not overwrite, "overwrite=True reruns them, or choose another output_dir")
 
 
@@ -492,5 +496,12 @@ def notes_on_frozen(task: Any, result: str) -> list[str]:
 def _labels_of(path: pathlib.Path) -> Labels | None:
     with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
         if path.is_file():
-            return Labels(*_engine.labels_in(results.Result(path).scenario_text()))
+            found = path.stat()
+            return _read_labels(os.path.abspath(path), (found.st_ino, found.st_size, found.st_ctime_ns))
     return None
+
+
+@functools.lru_cache(maxsize=4096)
+def _read_labels(path: str, state: tuple[int, ...]) -> Labels:
+    """Reads a file once for each `state`, since every sweep looks at all results in its folder."""
+    return Labels(*_engine.labels_in(results.Result(path).scenario_text()))
