@@ -19,6 +19,7 @@
 #include "run/notes/idle_values.h"
 #include "run/notes/note_sink.h"
 #include "run/notes/run_notes.h"
+#include "run/notes/starvation.h"
 #include "run/result_header.h"
 #include "run/resume/checkpoints.h"
 #include "run/resume/extension.h"
@@ -56,6 +57,13 @@ void require_other_start(const Scenario& scenario, const fs::path& output) {
     throw base::InputError({.key = "workload.start_from",
                             .what = output.string() + " is the output of this run",
                             .allowed = "expected another output file"});
+}
+
+void note_starvation(const Assembly& parts, NoteSink& notes) {
+  constexpr int kMaxTimedNodes = 1000;  // beyond, the check can double a timing-only run's cost
+  if (!parts.machine.learner && parts.machine.cluster.nodes > kMaxTimedNodes) return;
+  base::AllProblems ignored;  // the run itself reports that its time is exhausted
+  ignored.of([&] { notes.add_all(starvation_notes(parts, {}, parts.plan.steps)); });
 }
 
 }  // namespace
@@ -559,6 +567,7 @@ RunSummary Run::execute(record::RowSink* watcher) {
   }
   if (stored) require_same_files(output, *stored, scenario_, parts_);
   if (stored || start) use_layout_of(stored ? stored->texts() : start->texts, parts_);
+  note_starvation(parts_, *notes);
   Session session(*this, watcher, *notes);
   if (stored) {
     session.resume(*stored, std::move(lock));

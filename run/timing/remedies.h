@@ -20,8 +20,6 @@
 namespace consim::run {
 
 inline constexpr std::size_t kWhatIfParts = 5;
-/// The bandwidth that stands for no limit: a gigabyte takes a nanosecond.
-inline constexpr base::Bandwidth kUnlimitedBandwidth{1e18};
 
 struct WhatIfTrial {
   std::string change;  ///< in words, such as "no latency anywhere"

@@ -18,15 +18,11 @@
 #include <vector>
 
 #include "run/assembly/assemble.h"
+#include "run/assembly/dry_run.h"
 #include "sim/algorithms/any_rule.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {
-
-/// Returns when each logical step ends without training, for at most `steps` steps. If these are
-/// all of the algorithm's steps, the last entry is the end of the run instead.
-std::vector<base::Time> step_ends(const sim::Cluster& cluster, sim::Algorithm& algorithm,
-                                  const sim::MessageSizes& sizes, std::int64_t steps);
 
 /// Returns the scenario's cluster with the step times and the message size that its result has
 /// recorded. Throws InputError if these are missing.
@@ -57,17 +53,6 @@ std::optional<sim::Cluster> without(sim::Cluster cluster, const Remedy& remedy);
 
 /// Returns whether the scenario's timing depends on a script or on a custom algorithm.
 bool needs_own_code(const scenarios::Scenario& scenario);
-/// Returns whether the rule's first step has an all-reduce that later steps don't repeat.
-bool has_initial_average(const scenarios::AlgorithmConfig& algorithm);
-
-struct Retimed {
-  base::Duration time{};
-  base::Duration once{};  ///< the part of `time` in the initial averages of the phases
-  /// Models, fragments or averages that reach an asynchronous node per step, without replies.
-  double exchanges = 0;
-  double staleness = 0;  ///< mean number of steps that their senders have taken in the meantime
-  std::vector<base::Time> step_ends = {};  ///< when each logical step has ended
-};
 
 class Retiming {
  public:
@@ -77,6 +62,7 @@ class Retiming {
   Retiming(const results::ResultFile& file, const std::shared_ptr<const sim::AnyRule>& code);
 
   const scenarios::Scenario& scenario() const { return scenario_; }
+  const Assembly& parts() const { return parts_; }
   const std::vector<PhaseParts>& phases() const { return parts_.phases; }
   const sim::Cluster& cluster() const { return parts_.machine.cluster; }
   /// Returns caveats, such as that rounds are taken from the result.

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "base/errors.h"
+#include "run/notes/starvation.h"
 #include "run/timing/remedies.h"
 #include "run/timing/retiming.h"
 #include "scenarios/loading/stored.h"
@@ -65,39 +66,11 @@ bool runs_asynchronously(const scenarios::Scenario& scenario) {
          sim::is_asynchronous(sim::rule_of(algorithm_of(scenario, 0).rule)->mixing());
 }
 
-sim::Cluster on_ideal_network(const sim::Cluster& cluster) {
-  sim::Cluster ideal;
-  ideal.nodes = cluster.nodes;
-  ideal.seed = cluster.seed;
-  ideal.step_time = cluster.step_time;
-  ideal.jitter = cluster.jitter;
-  ideal.outages = cluster.outages;
-  ideal.link.bandwidth = kUnlimitedBandwidth;
-  return ideal;
-}
-
-// Compares the first steps with those on a network that takes no time.
 void note_starvation(analysis::Explanation& explanation, const results::ResultFile& file) {
-  constexpr std::int64_t kLocalSteps = 50'000, kPeriods = 50;
-  constexpr double kFewExchanges = 0.8, kStaleSteps = 2;
   const Retiming run(file);
-  const std::int64_t period = scenarios::rule_of(run.phases().front().algorithm)->period();
-  const std::int64_t steps =
-      std::min(file.summary.totals.steps_done,
-               std::max(kLocalSteps / run.cluster().nodes, kPeriods * period));
-  const Retimed real = run.observe(run.cluster(), steps);
-  const Retimed ideal = run.observe(on_ideal_network(run.cluster()), steps);
-  if (real.exchanges < kFewExchanges * ideal.exchanges)
-    explanation.notes.push_back(fmt::format(
-        "the asynchronous algorithm is starved of exchanges: a node completes {:.3g} per step, "
-        "and would complete {:.3g} on an ideal network. Nodes don't wait for them, so the network "
-        "costs consensus instead of time",
-        real.exchanges, ideal.exchanges));
-  if (real.staleness >= ideal.staleness + kStaleSteps)
-    explanation.notes.push_back(
-        fmt::format("the asynchronous nodes mix stale models: in the first {} steps, a message is "
-                    "on average {:.3g} steps old when it arrives",
-                    steps, real.staleness));
+  std::ranges::copy(
+      starvation_notes(run.parts(), file.cluster.variable_bytes, file.summary.totals.steps_done),
+      std::back_inserter(explanation.notes));
 }
 
 void note_baseline(analysis::Explanation& explanation, const results::ResultFile& file,

@@ -195,6 +195,24 @@ class Starvation(test_explain.Runs):
                 self.assertNotIn("asynchronous", self.notes(algorithm))
                 self.assertIn("starved of exchanges", self.notes(algorithm, "cluster.network.bandwidth=2 MB/s"))
 
+    def test_the_run_stores_the_notes_of_explain_and_comparisons_repeat_them(self) -> None:
+        def stored() -> list[str]:
+            with h5py.File(self.folder / "a.h5") as file:
+                lines = bytes(file["notes"][()]).decode().splitlines() if "notes" in file else []
+            return [line for line in lines if line.startswith("the asynchronous")]
+
+        result, keys = self.folder / "a.h5", (test_explain.TRAINS, "cluster.network.sharing=nic")
+        for kind in ("ad_psgd", "swift"):
+            notes = self.explain(*keys, f"algorithm.kind={kind}", "cluster.network.bandwidth=20 MB/s")["notes"]
+            self.assertIn("starved", str(notes))
+            self.assertEqual(stored(), [note for note in notes if note.startswith("the asynchronous")])
+        for words in (["info"], ["table"], ["plot", "-o", self.folder / "a.svg"]):
+            done = self.run_ok(*words, result)
+            for note in stored():
+                self.assertIn(note, " ".join((done.stdout + done.stderr).split()), words)
+        self.simulate(*keys, "algorithm.kind=swift")
+        self.assertEqual(stored(), [])
+
     def test_latency_makes_models_stale(self) -> None:
         # A message takes 76 to 78 ms, in which its sender finishes seven steps.
         self.assertIn(" 7 steps old", self.notes("algorithm.kind=swift", "cluster.network.latency=75 ms"))
