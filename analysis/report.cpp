@@ -63,7 +63,7 @@ std::string curve_key(const Quantity& value) {
 
 // Adds the curves of one table: "steps", "evaluations" or "metrics".
 void add_rows(const ReportSeries& series, const std::string& rows,
-              const std::vector<Quantity>& metrics, Json& out) {
+              const std::vector<Quantity>& metrics, Json& out, CurveNotes& notes) {
   std::vector<Quantity> quantities;
   for (const char* axis : kAxes)
     quantities.push_back({.group = rows == "steps" ? "steps" : "evaluations", .column = axis});
@@ -74,6 +74,7 @@ void add_rows(const ReportSeries& series, const std::string& rows,
   if (rows == "steps" && !out["values"].contains("train_loss"))  // as in a launched script
     quantities.push_back({.group = rows, .column = "train_loss"});
   const SeedMeans means = seed_means(series.seeds, quantities);
+  notes.add(series.label, means);
   for (std::size_t k = 0; k < kAxes.size(); ++k)
     out["axes"][rows][kAxes[k]] = list(means.columns[k].mean);
   for (std::size_t k = kAxes.size(); k < quantities.size(); ++k) {
@@ -253,11 +254,12 @@ Json data_of(const Report& report) {
   const std::vector<Quantity> metrics = own_metrics(report);
   const std::optional<Quantity> score = score_of(report);
   std::size_t together = 1;
+  CurveNotes notes;
   for (const ReportSeries& series : report.series) {
     Json& one =
         data["series"].emplace_back(Json{{"label", series.label}, {"values", Json::object()}});
     for (const char* rows : {"evaluations", "steps", "metrics"})
-      add_rows(series, rows, metrics, one);
+      add_rows(series, rows, metrics, one, notes);
     together = std::max(together, one["rows_a_point"].get<std::size_t>());
     add_times(series, one);
     add_final_values(series, score, one);
@@ -293,6 +295,7 @@ Json data_of(const Report& report) {
   add_metrics(metrics, data, columns);
   data["table"] = table_of(report, columns);
   data["explanations"] = explanations(report);
+  for (const std::string& note : notes.texts()) data["notes"].push_back(note);
   if (together > 1)
     data["notes"].push_back(fmt::format(
         "Long curves are downsampled: each point is the mean of up to {} rows.", together));

@@ -12,6 +12,7 @@
 #include <map>
 #include <numeric>
 
+#include "base/joined.h"
 #include "base/quantity.h"
 #include "base/time.h"
 #include "sim/results/schema.h"
@@ -79,6 +80,45 @@ RunRows rows_of_parts(const ResultFiles& parts, const std::vector<Quantity>& qua
   return all;
 }
 
+constexpr const char* kHeldSeeds =
+    "the runs of a curve have different lengths: after its end, a run counts with its last values, "
+    "so the curve ends at the mean of their ends";
+constexpr const char* kDroppedSeeds =
+    "a curve continues without the runs that are incomplete or have no values, so its later points "
+    "average fewer runs";
+constexpr const char* kCutCurve =
+    "a curve ends early, since only some of its runs have a finite value from there on";
+
+/// The row of each run at one step; null if the run no longer counts.
+using SeedRows = std::vector<const std::vector<double>*>;
+
+std::vector<SeedRows> points_of(const std::vector<RunRows>& runs,
+                                const std::vector<ResultFiles>& seeds,
+                                std::set<std::string>& caveats) {
+  std::set<RunRows::key_type> places;
+  for (const RunRows& run : runs)
+    for (const auto& row : run) places.insert(row.first);
+  std::vector<SeedRows> points;
+  for (const RunRows::key_type& place : places) {
+    const auto skips = [&](const RunRows& run) {
+      const auto next = run.lower_bound(place);
+      return next != run.end() && next->first != place && next->first.first == place.first;
+    };
+    if (std::ranges::any_of(runs, skips)) continue;
+    SeedRows& point = points.emplace_back();
+    for (std::size_t i = 0; i < runs.size(); ++i) {
+      const auto next = runs[i].upper_bound(place);
+      const auto* last = next == runs[i].begin() ? nullptr : &*std::prev(next);
+      const bool has_ended = last == nullptr || last->first != place;
+      if (has_ended && next == runs[i].end() && !outcome_of(seeds[i].back()->summary).empty())
+        last = nullptr;
+      if (has_ended) caveats.insert(last == nullptr ? kDroppedSeeds : kHeldSeeds);
+      point.push_back(last == nullptr ? nullptr : &last->second);
+    }
+  }
+  return points;
+}
+
 // A running mean that ignores NaN.
 struct Mean {
   double sum = 0, count = 0;
@@ -91,9 +131,18 @@ struct Mean {
   double value() const { return count == 0 ? results::kNone : sum / count; }
 };
 
-void add(const std::vector<Mean>& seeds, SeedMeans::Column& column) {
+// Returns the mean of a quantity over these points, for each run that counts in any of them.
+std::vector<double> values_of(std::span<const SeedRows> points, std::size_t quantity) {
+  std::map<std::size_t, Mean> runs;
+  for (const SeedRows& point : points)
+    for (std::size_t i = 0; i < point.size(); ++i)
+      if (point[i] != nullptr) runs[i].add((*point[i])[quantity]);
   std::vector<double> values;
-  for (const Mean& seed : seeds) values.push_back(seed.value());
+  for (const auto& run : runs) values.push_back(run.second.value());
+  return values;
+}
+
+void add(const std::vector<double>& values, SeedMeans::Column& column) {
   const bool all = std::ranges::none_of(values, [](double value) { return std::isnan(value); });
   const auto [low, high] = std::ranges::minmax(values);
   const double sum = std::accumulate(values.begin(), values.end(), 0.0);
@@ -115,23 +164,36 @@ SeedMeans seed_means_of_parts(const std::vector<ResultFiles>& seeds,
                               const std::vector<Quantity>& quantities, Alignment alignment) {
   std::vector<RunRows> runs;
   for (const ResultFiles& seed : seeds) runs.push_back(rows_of_parts(seed, quantities, alignment));
-  std::erase_if(runs.front(), [&](const auto& row) {
-    return !std::ranges::all_of(runs, [&](const RunRows& run) { return run.contains(row.first); });
-  });
-  const std::size_t count = runs.front().size();
   SeedMeans means{.columns = std::vector<SeedMeans::Column>(quantities.size())};
+  const std::vector<SeedRows> points = points_of(runs, seeds, means.caveats);
+  const std::size_t count = points.size();
   means.rows_a_point =
       std::max<std::size_t>(1, (count + SeedMeans::kMaxPoints - 1) / SeedMeans::kMaxPoints);
-  auto row = runs.front().begin();
-  for (std::size_t begin = 0; begin < count; begin += means.rows_a_point) {
-    std::vector<std::vector<Mean>> values(quantities.size(), std::vector<Mean>(runs.size()));
-    for (std::size_t i = begin; i < std::min(begin + means.rows_a_point, count); ++i, ++row)
-      for (std::size_t run = 0; run < runs.size(); ++run)
-        for (std::size_t k = 0; k < quantities.size(); ++k)
-          values[k][run].add(runs[run].at(row->first)[k]);
-    for (std::size_t k = 0; k < quantities.size(); ++k) add(values[k], means.columns[k]);
+  const auto is_finite = [](double value) { return std::isfinite(value); };
+  for (std::size_t k = 0; k < quantities.size(); ++k) {
+    bool is_cut = false;
+    for (std::size_t begin = 0; begin < count; begin += means.rows_a_point) {
+      const std::vector<double> values = values_of(
+          std::span(points).subspan(begin, std::min(means.rows_a_point, count - begin)), k);
+      add(values, means.columns[k]);
+      if (std::ranges::any_of(values, is_finite)) is_cut = !is_finite(means.columns[k].mean.back());
+    }
+    if (is_cut) means.caveats.insert(kCutCurve);
   }
   return means;
+}
+
+void CurveNotes::add(const std::string& label, const SeedMeans& means) {
+  for (const std::string& caveat : means.caveats) labels_[caveat].insert(label);
+}
+
+std::vector<std::string> CurveNotes::texts() const {
+  std::vector<std::string> notes;
+  for (const auto& [caveat, labels] : labels_) {
+    const std::string list = base::joined(labels, "; ");
+    notes.push_back(list.empty() ? caveat : fmt::format("{} ({})", caveat, list));
+  }
+  return notes;
 }
 
 std::optional<double> magnitude_of(const std::string& label) {
@@ -182,9 +244,12 @@ TableCell cell_of(std::span<const TableEntry> entries, const std::string& row,
                   const std::string& column) {
   TableCell cell;
   std::vector<double> values;
+  std::vector<std::string> texts;
   for (const TableEntry& entry : entries) {
     if (entry.row != row || entry.column != column) continue;
     cell.marked |= entry.marked;
+    if (!entry.text.empty() && std::ranges::count(texts, entry.text) == 0)
+      texts.push_back(entry.text);
     if (!entry.outcome.empty()) {
       auto found = std::ranges::find(cell.ended, entry.outcome, &TableCell::Ended::outcome);
       if (found == cell.ended.end()) found = cell.ended.insert(found, {entry.outcome, 0});
@@ -192,10 +257,11 @@ TableCell cell_of(std::span<const TableEntry> entries, const std::string& row,
     } else if (entry.value) {
       values.push_back(*entry.value);
     } else {
-      ++cell.without;
+      ++(entry.text.empty() ? cell.without : cell.runs);
     }
   }
-  cell.runs = std::ssize(values);
+  cell.runs += std::ssize(values);
+  cell.text = base::joined(texts, " / ");
   if (values.empty()) return cell;
   cell.mean = mean_of(values);
   if (values.size() >= 2) cell.deviation = deviation_from(*cell.mean, values);

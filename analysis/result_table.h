@@ -22,7 +22,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -40,8 +42,11 @@ namespace consim::analysis {
 //   SeedMeans means = seed_means({&first, &second}, columns);
 //   means.columns[1].mean;                   // the accuracy after each evaluation
 //
-// Runs are aligned by step, using only steps that all of them have. With more than kMaxPoints rows,
-// each point averages consecutive rows. A point is NaN if any run lacks the value.
+// Runs are aligned by step, using the steps that all of them have, as far as they go. After its
+// end, a complete run counts with its last row, in time and steps too, and an incomplete one no
+// longer counts. The last point is therefore the mean of the complete runs' last rows, as in a
+// table, unless an incomplete run is the longest. With more than kMaxPoints rows, each point
+// averages consecutive rows. A point is NaN if any run that counts lacks the value.
 //
 // Requires quantities with one row per step or evaluation. Complexity: O(rows · log(rows)).
 
@@ -52,8 +57,20 @@ struct SeedMeans {
     std::vector<double> mean, low, high;  ///< low, high: min and max over seeds
   };
 
-  std::vector<Column> columns;   ///< one for each quantity
-  std::size_t rows_a_point = 1;  ///< rows averaged per point
+  std::vector<Column> columns;         ///< one for each quantity
+  std::size_t rows_a_point = 1;        ///< rows averaged per point
+  std::set<std::string> caveats = {};  ///< sentences on runs that end before others
+};
+
+/// Collects the caveats of several curves.
+class CurveNotes {
+ public:
+  void add(const std::string& label, const SeedMeans& means);
+  /// Returns each caveat once, with the labels of its curves.
+  std::vector<std::string> texts() const;
+
+ private:
+  std::map<std::string, std::set<std::string>> labels_;
 };
 
 SeedMeans seed_means(const std::vector<const results::ResultFile*>& seeds,
@@ -77,6 +94,7 @@ struct TableEntry {
   std::string outcome = {};     ///< status of an incomplete run: "diverged"
   bool marked = false;          ///< marks its cell with a star
   std::uint64_t seed = 0;       ///< pairs runs across rows
+  std::string text = {};        ///< replaces `value` for a setting, which isn't averaged
 };
 
 /// A cell's value minus the baseline's.
@@ -100,6 +118,7 @@ struct TableCell {
   };
   std::vector<Ended> ended = {};  ///< incomplete runs by status, in order of appearance
   std::optional<PairedDifference> difference = {};
+  std::string text = {};  ///< the entries' distinct texts, such as "0.1 / 0.2"
   bool operator==(const TableCell&) const = default;
 };
 
@@ -152,6 +171,7 @@ std::string to_markdown(const ResultTable& table, Styles styles);
 std::string to_latex(const ResultTable& table, Styles styles);
 /// Writes one line per cell at full precision:
 /// row,column,mean,standard_deviation,runs,missing,ended, plus difference,seeds,p with a baseline.
+/// A cell's text takes the place of its mean.
 std::string to_csv(const ResultTable& table);
 
 // CSV export of a result's tables, whole or in chunks.

@@ -9,6 +9,7 @@
 
 #include "analysis/result_table.h"
 #include "base/errors.h"
+#include "base/option_names.h"
 
 namespace consim::analysis {
 namespace {
@@ -81,6 +82,7 @@ class Builder {
     const SeedMeans means = seed_means_of_parts(
         parts, {x, value}, has_one_config ? Alignment::kByPart : Alignment::kByStep);
     rows_a_point = std::max(rows_a_point, means.rows_a_point);
+    notes.add(seeds.front()->label, means);
     const SeedMeans::Column& y = means.columns[1];
     const double factor = shown_factor(value);
     Curve curve;
@@ -151,6 +153,7 @@ class Builder {
   std::size_t rows_a_point = 1;
   std::vector<std::string> left_out = {};
   std::size_t without = 0;
+  CurveNotes notes;
   bool joins_points = false;  ///< whether a label of a scatter plot has several configurations
 
  private:
@@ -210,18 +213,20 @@ void require_curve(const Quantity& value) {
   throw base::InputError(
       {.key = label_of(value),
        .what = "is a single value per run, not a curve",
-       .allowed = "use --against with a key, such as topology.nodes, or with another metric"});
+       .allowed = "use " + base::spelled({"--against", "against="}) +
+                  " with a key, such as topology.nodes, or with another metric"});
 }
 
 [[noreturn]] void refuse(const Quantity& value) {
   const bool has_goal = value.within && std::holds_alternative<Goal>(*value.within);
-  throw base::InputError(
-      {.key = label_of(value),
-       .what = has_goal ? "no complete run reached this target"
-                        : "these results have no values of it to plot",
-       .allowed = has_goal ? "choose another target"
-                           : "choose another --value or --against; `consim info --all` "
-                             "shows what a result has"});
+  throw base::InputError({.key = label_of(value),
+                          .what = has_goal ? "no complete run reached this target"
+                                           : "these results have no values of it to plot",
+                          .allowed = has_goal
+                                         ? "choose another target"
+                                         : base::spelled({"choose another --value or --against",
+                                                          "choose another value or against="}) +
+                                               "; `consim info --all` shows what a result has"});
 }
 
 }  // namespace
@@ -252,7 +257,8 @@ RunChart chart_of(const std::vector<ChartRun>& runs, const ChartRequest& request
     if (!any) refuse(value);
   }
   if (builder.joins_points) chart.lines = chart.error_bars = true;
-  return {std::move(chart), builder.rows_a_point, builder.left_out, builder.without};
+  return {std::move(chart), builder.rows_a_point, builder.left_out, builder.without,
+          builder.notes.texts()};
 }
 
 Quantity distance_in_phase(std::size_t phase) {

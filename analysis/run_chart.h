@@ -69,6 +69,7 @@ struct RunChart {
   std::size_t rows_a_point = 1;            ///< rows averaged per point
   std::vector<std::string> left_out = {};  ///< curves with points omitted by a log axis
   std::size_t without = 0;                 ///< complete runs that lack a requested value
+  std::vector<std::string> notes = {};     ///< on curves whose runs have different lengths
 };
 
 RunChart chart_of(const std::vector<ChartRun>& runs, const ChartRequest& request);

@@ -118,6 +118,8 @@ class CellWriter {
   }
 
   std::string text(const TableCell& cell, std::size_t column) const {
+    if (!cell.text.empty())
+      return symbols_.escape(base::printable(cell.text)) + (cell.marked ? "*" : "");
     if (!cell.mean && cell.ended.empty() && cell.without == 0) return kNothing;
     if (!cell.mean) return fmt::format("{} ({})", kNothing, counts(cell));
     const Form& form = forms_[column];
@@ -276,8 +278,8 @@ std::string to_csv(const ResultTable& table) {
       for (const TableCell::Ended& one : cell.ended)
         ended += fmt::format("{}{} {}", ended.empty() ? "" : "; ", one.runs, one.outcome);
       text += fmt::format("{},{},{},{},{},{},{}", csv_field(row.label), csv_field(table.columns[i]),
-                          full(cell.mean), full(cell.deviation), cell.runs, cell.without,
-                          csv_field(ended));
+                          cell.text.empty() ? full(cell.mean) : csv_field(cell.text),
+                          full(cell.deviation), cell.runs, cell.without, csv_field(ended));
       if (compares && cell.difference)
         text += fmt::format(",{},{},{}", cell.difference->mean, cell.difference->seeds,
                             full(cell.difference->p));

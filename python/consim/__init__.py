@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from consim._output._notes import ConsimWarning
     from consim.built_in import dataset, network
     from consim.callbacks import Callback, EarlyStopping
-    from consim.comparisons import Diff, diff, report, table
+    from consim.comparisons import Diff, Figure, diff, plot, report, table
     from consim.context import Context
     from consim.estimates import Estimate, estimate
     from consim.evaluations import evaluate
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from consim.results import Result, open_result
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
     from consim.runs import run
+    from consim.methods import Comparison, compare
     from consim.studies import Study, study
     from consim.sweeps import Sweep, sweep
     from consim.topologies import Topology, topology
@@ -46,6 +47,7 @@ __all__ = [
     "Exchange",
     "Explanation",
     "Export",
+    "Figure",
     "InputError",
     "LaunchError",
     "Message",
@@ -71,11 +73,14 @@ __all__ = [
     "log",
     "network",
     "open_result",
+    "plot",
     "profile",
     "rank_topologies",
     "report",
     "run",
     "study",
+    "compare",
+    "Comparison",
     "sweep",
     "table",
     "topology",
@@ -89,7 +94,7 @@ _MODULES = {
     "_output._notes": ("ConsimWarning",),
     "built_in": ("dataset", "network"),
     "callbacks": ("Callback", "EarlyStopping"),
-    "comparisons": ("Diff", "diff", "report", "table"),
+    "comparisons": ("Diff", "Figure", "diff", "plot", "report", "table"),
     "context": ("Context",),
     "estimates": ("Estimate", "estimate"),
     "evaluations": ("evaluate",),
@@ -101,6 +106,7 @@ _MODULES = {
     "results": ("Result", "open_result"),
     "rule": ("Exchange", "Message", "Outbox", "Rule", "Step", "Variable"),
     "runs": ("run",),
+    "methods": ("Comparison", "compare"),
     "studies": ("Study", "study"),
     "sweeps": ("Sweep", "sweep"),
     "topologies": ("Topology", "topology"),

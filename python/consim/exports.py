@@ -6,12 +6,11 @@ import dataclasses
 import operator
 import os
 import pathlib
-from collections.abc import Iterable
 from typing import Any
 
 from consim import _engine
 from consim._output._notes import warn_caller
-from consim.comparisons import Source, path_of, some_paths_of
+from consim.comparisons import Source, Sources, path_of, some_paths_of
 
 
 @dataclasses.dataclass(frozen=True)
@@ -34,7 +33,7 @@ class Export:
 
 
 def export(
-    results: Source | Iterable[Source],
+    results: Sources,
     *,
     csv: str | os.PathLike[str] | None = None,
     hdf5: str | os.PathLike[str] | None = None,
@@ -46,7 +45,7 @@ def export(
     """Exports results as CSV, HDF5 or TensorBoard logs, or exports a trained model, like `consim export`.
 
     Args:
-        results: `Result` objects, result files, or folders of them. Skipped files cause a warning.
+        results: `Result` objects, sweeps, result files, or folders of them. Skipped files cause a warning.
         csv: A folder in which each result gets a subfolder, named after its file, with steps.csv and other tables.
         hdf5: A file for the curves of all results in one table, for xarray or h5py.
         tensorboard: A folder in which each result gets a subfolder with its event file.

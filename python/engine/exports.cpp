@@ -1,4 +1,5 @@
-// Python bindings for the library functions behind `consim report`, `diff`, `export` and `trace`.
+// Python bindings for the library functions behind `consim plot`, `report`, `diff`, `export` and
+// `trace`.
 #include "run/compare/exports.h"
 
 #include <nanobind/stl/optional.h>
@@ -14,6 +15,7 @@
 #include "python/engine/results.h"
 #include "python/engine/values.h"
 #include "run/compare/run_diff.h"
+#include "run/compare/run_figure.h"
 #include "run/study/html_report.h"
 
 namespace consim::python {
@@ -49,11 +51,47 @@ run::Exported export_with(run::ExportRequest request, nb::handle write_script, n
   return export_results(request, notes_to(warn));
 }
 
+void bind_figures(nb::module_& module) {
+  using namespace nb::literals;
+  using run::FigureRequest;
+  nb::class_<FigureRequest>(module, "FigureRequest")
+      .def(nb::init<>())
+      .def_rw("results", &FigureRequest::results)
+      .def_rw("output", &FigureRequest::output)
+      .def_rw("values", &FigureRequest::values)
+      .def_rw("against", &FigureRequest::against)
+      .def_rw("by", &FigureRequest::by)
+      .def_rw("columns", &FigureRequest::columns)
+      .def_rw("labels", &FigureRequest::labels)
+      .def_rw("logarithmic", &FigureRequest::logarithmic)
+      .def_rw("shown", &FigureRequest::shown)
+      .def_rw("script", &FigureRequest::script)
+      .def_rw("timeline", &FigureRequest::timeline)
+      .def_rw("by_phase", &FigureRequest::by_phase)
+      .def_rw("separate", &FigureRequest::separate)
+      .def_rw("wide", &FigureRequest::wide)
+      .def_rw("overwrite", &FigureRequest::overwrite);
+  module.def(
+      "plot",
+      [](const FigureRequest& request, nb::handle warn) {
+        return plot_results(request, notes_to(warn));
+      },
+      "request"_a, "warn"_a);
+  module.def(
+      "write_figure",
+      [](const std::string& path, const std::string& svg, bool overwrite) {
+        run::require_figure_name("path", path);
+        run::write_figure(path, svg, overwrite);
+      },
+      "path"_a, "svg"_a, "overwrite"_a);
+}
+
 }  // namespace
 
 void bind_exports(nb::module_& module) {
   using namespace nb::literals;
   using std::string;
+  bind_figures(module);
   module.def("diff", &diff_tuple, "first"_a, "second"_a, "warn"_a);
   module.def("trace", &run::export_trace, "result"_a, "output"_a, "overwrite"_a);
   module.def(

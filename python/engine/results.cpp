@@ -15,6 +15,7 @@
 #include "base/errors.h"
 #include "run/compare/grouping.h"
 #include "run/compare/key_columns.h"
+#include "run/compare/run_table.h"
 #include "run/ending.h"
 #include "run/resume/numerics.h"
 #include "run/timing/what_if.h"
@@ -103,33 +104,71 @@ nb::list rows_of_runs(const Runs& runs, const KeyColumns& keys,
 }
 
 // A DataFrame has no place for "1 without a value", so such a cell has no mean.
+void add_cells(const analysis::ResultTable& table, const std::vector<analysis::TableCell>& cells,
+               const nb::dict& row) {
+  for (std::size_t k = 0; k < cells.size(); ++k) {
+    const auto entry = [&](const char* suffix) { return row[nb::cast(table.columns[k] + suffix)]; };
+    const analysis::TableCell cell = cells[k].without == 0 ? cells[k] : analysis::TableCell();
+    if (!cell.text.empty()) {
+      entry("") = cell.text;
+      continue;
+    }
+    entry("") = cell.mean.value_or(results::kNone);
+    entry("_std") = cell.deviation.value_or(results::kNone);
+    if (!table.baseline.empty()) {
+      entry("_difference") = cell.difference ? cell.difference->mean : results::kNone;
+      entry("_p") = cell.difference ? cell.difference->p.value_or(results::kNone) : results::kNone;
+    }
+    if (!table.shown.empty()) entry("_runs") = cells[k].runs + cells[k].without;
+  }
+  if (table.shown.empty()) row["runs"] = cells.front().runs + cells.front().without;
+}
+
 nb::list rows_of_groups(const KeyColumns& keys, std::span<const analysis::TableEntry> entries) {
   const analysis::ResultTable table = analysis::make_table("", entries);
   nb::list rows;
   for (const auto& [first, cells] : table.rows) {
     const nb::dict row = keys_of_run(keys, std::stoul(first));
-    for (std::size_t k = 0; k < cells.size(); ++k) {
-      const analysis::TableCell cell = cells[k].without == 0 ? cells[k] : analysis::TableCell();
-      row[nb::cast(table.columns[k])] = cell.mean.value_or(results::kNone);
-      row[nb::cast(table.columns[k] + "_std")] = cell.deviation.value_or(results::kNone);
-    }
-    row["runs"] = cells.front().runs + cells.front().without;
+    add_cells(table, cells, row);
     rows.append(row);
   }
   return rows;
 }
 
+/// Returns the text of `consim table`, and its rows by label. `options` are the keys for the rows
+/// and the columns, the baseline and the format.
+nb::tuple tabulated(const Texts& results, const Texts& values, const Texts& options,
+                    const Texts& labels, nb::handle warn) {
+  const run::TableRequest request{results,       options.at(0), options.at(1), values,
+                                  options.at(2), options.at(3), labels};
+  const run::RunTable made = tabulate(request, notes_to(warn));
+  nb::dict rows;
+  for (const auto& [label, cells] : made.table.rows) {
+    const nb::dict row;
+    add_cells(made.table, cells, row);
+    rows[nb::cast(label)] = row;
+  }
+  return nb::make_tuple(formatted(made, request.format), rows);
+}
+
 /// Selects and averages runs with the code of `consim table`. Requires distinct `values`.
-nb::dict compare(const Texts& given, const Texts& values, bool over_seeds) {
+nb::dict compare(const Texts& given, Texts values, bool over_seeds) {
   Texts notes, paths, statuses, names;
   const auto note = [&](const std::string& text) { notes.push_back(text); };
   Runs runs = over_seeds ? run::read_runs(given, {}, note) : run::read_compared(given, note);
   if (!over_seeds) note(numerics_note(runs));
   mark_tuned_at_border(runs, note);
   note(border_note(runs));
+  KeyColumns keys = over_seeds ? group_columns(runs) : varied_columns(runs);
+  std::erase_if(values, [&](const std::string& value) {
+    if (!is_key_value(value, runs)) return false;
+    if (std::ranges::count(keys, value, &KeyColumn::key) == 0)
+      keys.push_back({value, headings_of(runs, value)});
+    return true;
+  });
+  if (values.empty()) values = {"test_accuracy"};
   const auto quantities = analysis::parse_quantities(values, compared_files(runs));
   check_values(runs, quantities, note);
-  const KeyColumns keys = over_seeds ? group_columns(runs) : varied_columns(runs);
   const auto entries =
       entries_of(runs, values, quantities,
                  over_seeds ? group_by(keys, runs, note) : std::vector<std::size_t>());
@@ -177,6 +216,7 @@ void bind_results(nb::module_& module) {
   module.attr("columns") = columns_of<StepRow, EvaluationRow, PhaseRow, NodeRow, EventRow, LinkRow,
                                       PathRow, TimelineRow, ClientRow>();
   module.def("compare", &compare, "paths"_a, "values"_a, "over_seeds"_a);
+  module.def("tabulate", &tabulated, "results"_a, "values"_a, "options"_a, "labels"_a, "warn"_a);
   module.def(
       "add_notes", [](const std::string& path, const Texts& notes) { add_notes(path, notes); },
       "path"_a, "notes"_a);

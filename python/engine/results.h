@@ -13,7 +13,7 @@ namespace nb = nanobind;
 
 /// Also calls the two functions below.
 void bind_results(nb::module_& module);
-/// Binds `report`, `diff`, `export` and `trace`.
+/// Binds `plot`, `report`, `diff`, `export` and `trace`.
 void bind_exports(nb::module_& module);
 void bind_evaluation(nb::module_& module);
 

@@ -11,12 +11,15 @@
 #include "analysis/aligned_text.h"
 #include "analysis/first_difference.h"
 #include "analysis/quantity.h"
+#include "analysis/svg.h"
 #include "analysis/topology_facts.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "run/assembly/phases.h"
 #include "run/batch/tuning.h"
 #include "run/compare/time_to_target.h"
 #include "run/inputs/stored_run.h"
+#include "run/notes/starvation.h"
 #include "run/resume/numerics.h"
 #include "scenarios/loading/control_references.h"
 #include "scenarios/loading/load.h"
@@ -281,7 +284,69 @@ void note_skipped(ResultFiles files, const std::vector<std::string>& given, cons
   if (files.pilots > 0) note(note_of_pilots(files));
 }
 
+std::string stem_of(const ComparedRun& run) { return run.file.summary.path.stem().string(); }
+
+// Compares what the runs with the same budget have used of it, in seconds or in bytes.
+void note_overshoot(const std::vector<ComparedRun>& runs, bool is_time,
+                    std::vector<std::string>& notes) {
+  constexpr double kUnequal = 1.1;
+  const analysis::Quantity spent{.group = "evaluations",
+                                 .column = is_time ? "simulated_time" : "bytes_sent"};
+  std::map<double, std::map<double, std::string>> budgets;  // the runs' names by what they've used
+  for (const ComparedRun& run : runs) {
+    const sim::StopWhen& stop = run.scenario.run.stop_when;
+    const std::optional<double> used = quantity_of(run.file, spent);
+    if (!used || !analysis::outcome_of(run.file.summary).empty()) continue;
+    if (is_time && stop.simulated_time)
+      budgets[base::seconds(*stop.simulated_time)].emplace(*used, stem_of(run));
+    if (!is_time && stop.bytes_sent)
+      budgets[static_cast<double>(stop.bytes_sent->count)].emplace(*used, stem_of(run));
+  }
+  const auto text = [&](double amount) {
+    return is_time ? fmt::format("{:.4g} s", amount) : analysis::bytes_text(amount);
+  };
+  for (const auto& [budget, used] : budgets) {
+    const auto &least = *used.begin(), &most = *used.rbegin();
+    if (most.first <= kUnequal * std::max(budget, least.first)) continue;
+    notes.push_back(fmt::format(
+        "the runs overshoot run.stop_when.{} = {} unequally, since they stop only at evaluations: "
+        "{} used {}, and {} used {}. Evaluate more often with run.evaluate_every_steps, or let "
+        "`consim compare {}` fit each run's length to the budget",
+        spent.column, text(budget), most.second, text(most.first), least.second, text(least.first),
+        is_time ? "--time" : "--traffic"));
+  }
+}
+
 }  // namespace
+
+std::vector<std::string> overshoot_notes(const std::vector<ComparedRun>& runs,
+                                         const std::vector<analysis::Quantity>& values) {
+  std::vector<std::string> notes;
+  const auto is_limited = [](const analysis::Quantity& value) { return value.within.has_value(); };
+  if (values.empty() || !std::ranges::all_of(values, is_limited))
+    for (const bool is_time : {true, false}) note_overshoot(runs, is_time, notes);
+  return notes;
+}
+
+std::vector<std::string> asynchronous_notes(const std::vector<ComparedRun>& runs) {
+  std::vector<std::string> notes;
+  for (const std::string_view kind : {kStarvedNote, kStaleNote}) {
+    std::string first;
+    std::set<std::string> configs;
+    std::vector<std::string> others;  // one seed of each further configuration
+    for (const ComparedRun* run : all_parts(runs))
+      for (const std::string& note : run->file.notes) {
+        if (!note.starts_with(kind) || !configs.insert(config_of(*run)).second) continue;
+        if (first.empty())
+          first = stem_of(*run) + ": " + note;
+        else
+          others.push_back(stem_of(*run));
+      }
+    if (!others.empty()) first += fmt::format(" (likewise {})", base::joined(others, "; "));
+    if (!first.empty()) notes.push_back(first);
+  }
+  return notes;
+}
 
 std::vector<fs::path> result_paths(const std::vector<std::string>& given) {
   return result_files(given).paths;
@@ -289,7 +354,8 @@ std::vector<fs::path> result_paths(const std::vector<std::string>& given) {
 
 std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
                                       const std::vector<analysis::Quantity>& values) {
-  std::vector<std::string> notes;
+  std::vector<std::string> notes = overshoot_notes(runs, values);
+  std::ranges::copy(asynchronous_notes(runs), std::back_inserter(notes));
   for (const analysis::Quantity& value : values) {
     std::ranges::copy(time_to_target_notes(runs, value), std::back_inserter(notes));
     if (value.column.starts_with(analysis::kTopologyPrefix))
@@ -424,8 +490,7 @@ std::string border_note(const std::vector<ComparedRun>& runs) {
   return fmt::format(
       "a tuned value is at the edge of the search grid in {} of the runs, such as {}; a value "
       "beyond it may be better",
-      std::ranges::count_if(runs, &ComparedRun::at_border),
-      first->file.summary.path.stem().string());
+      std::ranges::count_if(runs, &ComparedRun::at_border), stem_of(*first));
 }
 
 std::string numerics_note(const std::vector<ComparedRun>& runs) {

@@ -62,9 +62,18 @@ std::string numerics_note(const std::vector<ComparedRun>& runs);
 
 /// Returns a warning for each value whose budget of time or traffic leaves some run with only the
 /// evaluation of its initial model, those of time_to_target.h, and one for a value of the topology
-/// if that changes between rounds or phases.
+/// if that changes between rounds or phases. They follow those of the next two functions.
 std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
                                       const std::vector<analysis::Quantity>& values);
+
+/// Returns a warning for each budget in run.stop_when that the runs exceed so unequally that one
+/// uses a tenth more than another, unless all `values` have a budget or target of their own.
+std::vector<std::string> overshoot_notes(const std::vector<ComparedRun>& runs,
+                                         const std::vector<analysis::Quantity>& values = {});
+
+/// Returns the stored notes on starved or stale asynchronous runs (run/notes/starvation.h), each
+/// kind once, with the names of the runs.
+std::vector<std::string> asynchronous_notes(const std::vector<ComparedRun>& runs);
 
 /// Returns the renamed values that tables of these runs show in their former spelling.
 scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs);

@@ -10,6 +10,7 @@
 
 #include "analysis/new_file.h"
 #include "analysis/result_table.h"
+#include "analysis/svg_module.h"
 #include "analysis/timeline.h"
 #include "base/errors.h"
 #include "base/files.h"
@@ -261,6 +262,25 @@ std::size_t export_trace(const std::string& result, const std::string& output, b
   };
   analysis::write_file(output, write, overwrite);
   return file.events.size();
+}
+
+void require_figure_name(const std::string& option, const std::string& path) {
+  const std::string ending = fs::path(path).extension().string();
+  if (ending == ".svg" || ending == ".pdf" || ending == ".png") return;
+  throw base::InputError({.key = option,
+                          .what = "found \"" + path + "\"",
+                          .allowed = "expected a name that ends in .pdf, .svg or .png"});
+}
+
+void write_figure(const std::string& path, const std::string& svg, bool overwrite) {
+  const std::string ending = fs::path(path).extension().string();
+  if (ending == ".svg") {
+    analysis::write_file(path, svg, overwrite);
+    return;
+  }
+  const auto& module = models::open_module<analysis::SvgModule>(
+      {.name = "libconsim_svg.so", .table = "consim_svg_module", .what = "librsvg is"});
+  analysis::write_file(path, ending == ".pdf" ? module.to_pdf(svg) : module.to_png(svg), overwrite);
 }
 
 }  // namespace consim::run

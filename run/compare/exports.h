@@ -49,4 +49,16 @@ results::ResultFile read_traced(const std::string& result);
 /// Writes the timeline of such a run (analysis/timeline.h). Returns the number of its events.
 std::size_t export_trace(const std::string& result, const std::string& output, bool overwrite);
 
+// Figures are written in the format of the file extension: .svg directly, .pdf and .png via
+// librsvg.
+//
+//   require_figure_name("-o", "figure.pdf");
+//   write_figure("figure.pdf", draw(chart), false);
+
+/// Throws InputError for any other extension.
+void require_figure_name(const std::string& option, const std::string& path);
+
+/// Throws InputError as write_file does.
+void write_figure(const std::string& path, const std::string& svg, bool overwrite);
+
 }  // namespace consim::run

@@ -9,6 +9,7 @@
 
 #include "analysis/topology_facts.h"
 #include "base/joined.h"
+#include "base/option_names.h"
 #include "run/compare/continued_runs.h"
 #include "scenarios/loading/key_docs.h"
 #include "scenarios/loading/load.h"
@@ -140,6 +141,31 @@ void note_mixed_configs(const std::vector<ComparedRun>& runs, const std::string&
                    more > 0 ? fmt::format(" and {} more keys", more) : ""));
 }
 
+std::string option_name(std::string option) {
+  if (base::g_front_end == base::FrontEnd::kCommand) return option;
+  if (option == "--value" || option == "--label") option += 's';
+  std::ranges::replace(option, '-', '_');
+  return option.substr(option.find_first_not_of('_'));
+}
+
+void reject_argument(const std::string& option, std::string what, std::string allowed,
+                     std::string suggestion) {
+  throw base::InputError({.key = option_name(option),
+                          .what = std::move(what),
+                          .allowed = std::move(allowed),
+                          .suggestion = std::move(suggestion)});
+}
+
+bool is_key_value(const std::string& value, const std::vector<ComparedRun>& runs) try {
+  analysis::parse_quantity(value, compared_files(runs));
+  return false;
+} catch (const base::InputError&) {
+  const std::string table = value.substr(0, value.find('.'));
+  if (table.empty()) return false;
+  if (table != "topology" && is_scenario_key(table, runs)) require_key("--value", value, runs);
+  return is_scenario_key(value, runs);
+}
+
 void require_key(const std::string& option, const std::string& key,
                  const std::vector<ComparedRun>& runs) {
   const std::vector<std::string> facts = analysis::fact_names(compared_files(runs));
@@ -154,11 +180,8 @@ void require_key(const std::string& option, const std::string& key,
   std::string nearest = base::nearest(key, known);
   if (nearest.empty()) nearest = scenarios::intended_key(key);
   if (nearest.empty()) nearest = base::nearest(key, facts);
-  throw base::InputError(
-      {.key = option,
-       .what = fmt::format("none of the scenarios has the key \"{}\"", key),
-       .allowed = "use a key that docs/scenario.md lists, such as topology.family",
-       .suggestion = nearest});
+  reject_argument(option, fmt::format("none of the scenarios has the key \"{}\"", key),
+                  "use a key that docs/scenario.md lists, such as topology.family", nearest);
 }
 
 std::vector<base::Problem> missing_values(const std::vector<analysis::Quantity>& values,
@@ -177,7 +200,7 @@ void require_values_exist(const std::vector<analysis::Quantity>& values,
                           const std::vector<ComparedRun>& runs) {
   std::vector<base::Problem> problems = missing_values(values, runs);
   if (problems.empty()) return;
-  problems.front().key = "--value";
+  problems.front().key = option_name("--value");
   throw base::InputError(problems.front());
 }
 

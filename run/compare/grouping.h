@@ -56,6 +56,16 @@ std::vector<std::string> different_keys(const std::vector<ComparedRun>& runs);
 void note_mixed_configs(const std::vector<ComparedRun>& runs, const std::string& key,
                         const Notify& note);
 
+/// Spells an option of `consim table` or `plot` for the front end: "--by-phase" or "by_phase".
+std::string option_name(std::string option);
+/// Throws InputError for such an option.
+[[noreturn]] void reject_argument(const std::string& option, std::string what, std::string allowed,
+                                  std::string suggestion = "");
+
+/// Returns whether a value of a table is a scenario key rather than a quantity. Throws InputError
+/// if it is a misspelled key.
+bool is_key_value(const std::string& value, const std::vector<ComparedRun>& runs);
+
 /// Throws InputError for `option` if no run has the key.
 void require_key(const std::string& option, const std::string& key,
                  const std::vector<ComparedRun>& runs);

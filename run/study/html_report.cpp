@@ -122,6 +122,7 @@ analysis::Report report_of(const std::vector<ComparedRun>& runs) {
       runs, [](const auto& run) { return analysis::outcome_of(run.file.summary) != ""; });
   if (open > 0) report.notes.push_back(fmt::format("{} of the runs are not complete.", open));
   if (const std::string note = border_note(runs); !note.empty()) report.notes.push_back(note);
+  std::ranges::copy(overshoot_notes(runs), std::back_inserter(report.notes));
   add_stored_notes(runs, report);
   draw_topologies(runs, report);
   return report;

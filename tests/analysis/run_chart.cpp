@@ -36,17 +36,51 @@ void check(const Numbers& found, const Numbers& expected) {
 
 const std::vector<Quantity> kAccuracy = {parse_quantity("test_accuracy")};
 
-BOOST_AUTO_TEST_CASE(seeds_are_averaged_after_equal_steps_while_all_have_them) {
+BOOST_AUTO_TEST_CASE(seeds_are_averaged_after_equal_steps_and_keep_their_last_values) {
   const results::ResultFile a = run_with(0.1, 4, 1), b = run_with(0.3, 3, 2);
   const RunChart made =
       chart_of({{&a, "ring"}, {&b, "ring"}}, {.values = kAccuracy, .against = Progress::kTime});
   const Curve& curve = made.chart.at(0, 0).front();
-  check(curve.x, {0, 15, 30});
-  check(curve.y, {20, 30, 40});
-  check(curve.low, {10, 20, 30});
-  check(curve.high, {30, 40, 50});
+  check(curve.x, {0, 15, 30, 35});
+  check(curve.y, {20, 30, 40, 45});
+  check(curve.low, {10, 20, 30, 40});
+  check(curve.high, {30, 40, 50, 50});
+  BOOST_TEST_REQUIRE(made.notes.size() == 1);
+  BOOST_TEST(made.notes.front().ends_with("the mean of their ends (ring)"));
   BOOST_TEST(made.chart.x.label == "simulated time [s]");
   BOOST_TEST(made.chart.y.front().label == "test accuracy [%]");
+}
+
+BOOST_AUTO_TEST_CASE(a_curve_continues_without_a_seed_that_has_diverged_or_has_no_rows) {
+  const results::ResultFile a = run_with(0.1, 4, 1), empty = run_with(0, 0, 1);
+  results::ResultFile b = run_with(0.3, 2, 1);
+  b.summary.status = results::Status::kDiverged;
+  const RunChart made = chart_of({{&empty, ""}, {&b, ""}, {&a, ""}}, {.values = kAccuracy});
+  check(made.chart.at(0, 0).front().x, {0, 1, 2, 3});
+  check(made.chart.at(0, 0).front().y, {20, 30, 30, 40});
+  BOOST_TEST_REQUIRE(made.notes.size() == 1);
+  BOOST_TEST(made.notes.front().ends_with("average fewer runs"));
+}
+
+BOOST_AUTO_TEST_CASE(an_end_between_the_evaluations_of_another_seed_counts) {
+  const results::ResultFile a = run_with(0.1, 3, 1);
+  results::ResultFile b = run_with(0.3, 3, 1);
+  b.evaluations.back().step = 14;
+  const RunChart made =
+      chart_of({{&a, ""}, {&b, ""}}, {.values = kAccuracy, .against = Progress::kStep});
+  check(made.chart.at(0, 0).front().x, {0, 10, 17});
+  check(made.chart.at(0, 0).front().y, {20, 30, 40});
+}
+
+BOOST_AUTO_TEST_CASE(only_a_missing_value_at_the_end_cuts_a_curve_and_gets_a_note) {
+  const results::ResultFile a = run_with(0.1, 4, 1);
+  for (const std::size_t missing : {1U, 3U}) {
+    results::ResultFile b = a;
+    b.evaluations[missing].test_accuracy = results::kNone;
+    const RunChart made = chart_of({{&a, ""}, {&b, ""}}, {.values = kAccuracy});
+    BOOST_TEST(made.chart.at(0, 0).front().x.size() == 3);
+    BOOST_TEST(made.notes.size() == (missing == 3 ? 1 : 0));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_long_curve_is_thinned_out_to_means) {

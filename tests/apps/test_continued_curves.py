@@ -120,7 +120,8 @@ class ContinuedCurves(program.ProgramTest):
         firsts = [self.train(f"first-{seed}", f"seed={seed}") for seed in (1, 2)]
         second = self.train("second", after=firsts[0])
         (mean,), _, _ = self.plot(self.folder, "--value", "test_loss", "--by", "algorithm.kind")
-        self.assert_shows(mean, numpy.arange(3), sum(column([one], "evaluations/test_loss") for one in firsts) / 2)
+        longer, shorter = (column(parts, "evaluations/test_loss") for parts in ([firsts[0], second], firsts[1:]))
+        self.assert_shows(mean, numpy.array([0, 1, 2, 2.5, 3]), (longer + numpy.pad(shorter, (0, 2), "edge")) / 2)
         curves, _, _ = self.plot(self.folder, "--value", "test_loss", "--by", "seed")
         self.assert_shows(max(curves, key=len), numpy.arange(5), column([firsts[0], second], "evaluations/test_loss"))
         self.assertRegex(self.plot(self.folder)[1], r"not continued\s+continued after first-1.h5")
@@ -170,7 +171,8 @@ class ContinuedCurves(program.ProgramTest):
         self.assertNotEqual(*ends)
         (curve,), _, notes = self.plot(self.folder, "--value", "epoch")
         self.assertIn("their seeds are averaged part by part", notes)
-        epochs = [*range(min(ends) + 1), numpy.mean(ends) + 1, numpy.mean(ends) + 2]
+        epochs = [numpy.minimum(ends, epoch).mean() for epoch in range(max(ends) + 1)]
+        epochs += [numpy.mean(ends) + 1, numpy.mean(ends) + 2]
         self.assert_shows(curve, numpy.array(epochs), numpy.array(epochs))
 
     def test_a_replaced_first_part_is_not_joined(self):

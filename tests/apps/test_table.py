@@ -39,6 +39,12 @@ class Table(program.ComparisonTest):
             self.assertEqual(cell["runs"], "3")
             self.assertEqual(float(cells[family, "gossip_rounds:mean"]["mean"]), 1)
 
+    def test_a_scenario_key_is_a_column_of_its_distinct_values(self):
+        cells = self.cells(self.results, "--rows", "seed", "--value", "topology.family", "--value", "name")
+        self.assertEqual((cells["2", "topology.family"]["mean"], cells["2", "name"]["runs"]), ("ring / star", "2"))
+        text = self.run_ok("table", self.results, "--value", "topology.family", "--format", "latex").stdout
+        self.assertIn("run & family \\\\\n\\midrule\nring & ring \\\\\n", text)
+
     def test_columns_are_for_a_key(self):
         cells = self.cells(self.results, "--rows", "topology.family", "--columns", "seed",
                            "--value", "simulated_seconds")

@@ -3,8 +3,10 @@
 There is one test for each command: first those that read results, then those that take a scenario or a graph.
 """
 
+import ast
 import contextlib
 import csv
+import importlib.util
 import json
 import math
 import os
@@ -217,6 +219,108 @@ class OnResults(unittest.TestCase):
                     for row in csv.DictReader(text.splitlines())
                 ]
                 self.assertEqual(frame[["topology.family", value, f"{value}_std", "runs"]].values.tolist(), rows)
+
+    def test_table_with_the_options_of_the_command(self):
+        words = ["table", "runs", "--rows=topology.family", "--baseline=Ring", "--label=star=Star", "--label=ring=Ring"]
+        options = {"rows": "topology.family", "baseline": "Ring", "labels": {"star": "Star", "ring": "Ring"}}
+        values = ("workload.dataset", "steps/consensus_distance")
+        words += [f"--value={value}" for value in values]
+        for name in ("text", "markdown", "latex", "csv"):
+            text, same = self.both(
+                [*words, f"--format={name}"], consim.table, "runs", *values, **options, format=name, notes=["left out"]
+            )
+            self.assertEqual(same, text)
+        frame = python(consim.table, "runs", *values, **options)[0]
+        self.assertEqual(frame[values[0]].to_dict(), {"Star": "quadratic", "Ring": "quadratic"})
+        cell = list(csv.DictReader(text.splitlines()))[1]
+        self.assertEqual(
+            frame.loc["Star"].tolist()[1:],
+            [float(cell[name]) for name in ("mean", "standard_deviation", "difference", "p", "runs")],
+        )
+        each = python(consim.table, "runs", *values)[0]
+        self.assertEqual(set(each[values[0]]), {"quadratic"})
+        grid = python(consim.table, "runs", values[1], rows="seed", columns="topology.family")[0]
+        self.assertEqual(grid.loc["2", ["star", "star_runs"]].tolist(), [each.loc["star-2", values[1]], 1])
+
+    def test_plot(self):
+        for words, values, options in (
+            ([], [], {}),
+            (
+                ["--value=train_loss", "--value=consensus_distance", "--against=step", "--log=y", "--wide"],
+                ["train_loss", "consensus_distance"],
+                {"against": "step", "log": "y", "wide": True},
+            ),
+            (
+                ["--by=seed", "--columns=topology.family", "--label=ring=Ring", "--ylim=-1:1e9", "--separate"],
+                [],
+                {"by": "seed", "columns": "topology.family", "labels": {"ring": "Ring"}, "ylim": (-1, 1e9)},
+            ),
+            (["--by-phase", "--value=train_loss"], ["train_loss"], {"by_phase": True}),
+        ):
+            with self.subTest(words):
+                printed = command("plot", "runs", "-o", "a.svg", "--script=a.py", "--overwrite", *words)[1]
+                expected = contents("a.svg"), contents("a.py")
+                os.remove("a.svg"), os.remove("a.py")
+                figure, warned = python(consim.plot, "runs", *values, output="a.svg", script="a.py", **options)
+                self.assertEqual((contents("a.svg"), contents("a.py"), warned), (*expected, printed))
+                self.assertEqual(figure._repr_svg_().encode(), expected[0])
+        words = ["plot", "copy.h5", "-o", "timeline.svg", "--timeline=0:2"]
+        figure = self.both(words, consim.plot, consim.open_result("copy.h5"), timeline=(0, 2))[1]
+        self.assertEqual(contents(figure.save("same.svg")), contents("timeline.svg"))
+        if importlib.util.find_spec("vl_convert"):
+            self.assertEqual([contents(figure.save(f"a.{end}"))[1:4] for end in ("pdf", "png")], [b"PDF", b"PNG"])
+
+    def test_plot_and_table_name_wrong_arguments_as_python_spells_them(self):
+        for function, values, options, start in (
+            (consim.plot, ["a.pdf"], {}, "values: .* output="),
+            (consim.plot, [], {"output": "a.jpg"}, "output: "),
+            (consim.plot, [], {"log": "z"}, "log: "),
+            (consim.plot, [], {"ylim": 3}, "ylim: "),
+            (consim.plot, [], {"by": "topology.famly"}, "by: .*topology.family"),
+            (consim.plot, [], {"by_phase": True, "against": "step"}, "by_phase: "),
+            (consim.plot, ["train_loss"], {"timeline": (0, 1)}, "timeline: "),
+            (consim.table, [], {"format": "html"}, "format: "),
+            (consim.table, [], {"baseline": "torus"}, "baseline: "),
+            (consim.table, ["optimizer.learning_rat"], {}, "values: .*optimizer.learning_rate"),
+        ):
+            with self.subTest(start), self.assertRaisesRegex(consim.InputError, f"(?s)^{start}"):
+                function("copy.h5", *values, **options)
+
+    def test_plot_ends_at_the_mean_end_of_seeds_that_stop_early(self):
+        keys = {"run.steps": 60, "run.evaluate_every_steps": 1, "run.stop_when.simulated_time": "10 s"}
+        keys |= {"cluster.step_time": "1 s", "cluster.jitter": {"kind": "lognormal", "sigma": 0.5}}
+        sweep = python(consim.sweep, "quadratic.toml", axes={"seed": [1, 2, 3, 4]}, set=keys, output_dir="stopped")[0]
+        ends = pandas.concat([result.evaluations.tail(1) for result in sweep.results.values()])
+        self.assertGreater(ends.step.max(), ends.step.min())
+        for against in ("simulated_time", "step", "bytes_sent"):
+            notes = python(sweep.plot, "train_loss", against=against, script="ends.py", overwrite=True)[1]
+            curves = re.search(r"CURVES = (\[.*?\n\])", pathlib.Path("ends.py").read_text(), re.S)[1]
+            last = [values[-1] for values in ast.literal_eval(curves)[0][3:5]]
+            # The script rounds its numbers, to no fewer than six digits.
+            numpy.testing.assert_allclose(last, [ends[against].mean(), ends.train_loss.mean()], rtol=1e-5)
+            self.assertIn("different lengths", notes[-1])
+        self.assertIn("different lengths", consim.report(sweep, "stopped.html").read_text())
+
+    def test_comparisons_note_an_unequal_overshoot_of_a_budget(self):
+        def run(name, *keys):
+            keys = ("run.steps=60", "cluster.step_time=1 s", "cluster.network.latency=0 s", *keys)
+            command("run", "quadratic.toml", "-o", name, *(f"--set={key}" for key in keys))
+
+        for every in (11, 36):  # with steps of one second
+            run(f"time-{every}.h5", "run.stop_when.simulated_time=9.5 s", f"run.evaluate_every_steps={every}")
+        # Six nodes send two messages of 1 MB in each step.
+        for every in (1, 5):
+            keys = ("cluster.message_size=1 MB", "run.stop_when.bytes_sent=20 MB", f"run.evaluate_every_steps={every}")
+            run(f"bytes-{every}.h5", *keys)
+        for results, note in (
+            (["time-11.h5", "time-36.h5"], "time-36 used 36 s, and time-11 used 11 s"),
+            (["bytes-1.h5", "bytes-5.h5"], "bytes-5 used 60 MB, and bytes-1 used 24 MB"),
+        ):
+            self.both(["table", *results, "--value=train_loss"], consim.table, results, "train_loss", notes=[note])
+            self.both(["plot", *results, "-o", "budget.svg", "--overwrite"], consim.plot, results, notes=[note])
+            self.assertIn(note, consim.report(results, "budget.html", overwrite=True).read_text())
+        self.assertEqual(command("table", "time-36.h5")[1], [])
+        self.assertEqual(command("table", "time-11.h5", "time-36.h5", "--value=steps/train_loss@9s")[1], [])
 
     def test_info(self):
         for path, has_notes in (("runs/ring-1.h5", False), ("noted.h5", True)):
