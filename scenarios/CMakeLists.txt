@@ -1,6 +1,6 @@
 consim_embed(examples consim::scenarios::embedded_examples scenarios/loading/examples.h
-  allreduce.toml cifar10.toml controlled.toml fashion.toml multi30k.toml non-iid-torus.toml phases.toml quadratic-ring.toml quickstart.toml
-  timing-ring.toml benchmarks/topology-study.toml)
+  allreduce.toml cifar10.toml controlled.toml fashion.toml multi30k.toml non-iid-ring.toml non-iid-torus.toml phases.toml quadratic-ring.toml
+  quickstart.toml timing-ring.toml benchmarks/topology-study.toml)
 consim_add_module(scenarios
   HEADERS
     config/former_values.h config/halving.h config/lock_step_obstacle.h config/overridden_keys.h config/scenario.h
@@ -12,7 +12,7 @@ consim_add_module(scenarios
     config/former_values.cpp config/halving.cpp config/lock_step_obstacle.cpp config/overridden_keys.cpp
     config/scenario.cpp
     loading/control_references.cpp loading/examples.cpp loading/key_docs.cpp loading/load.cpp loading/stored.cpp
-    loading/sweep.cpp
+    loading/point_problems.cpp loading/sweep.cpp
     schema/cluster_contradictions.cpp schema/contradictions.cpp schema/params_schema.cpp schema/scenario_schema.cpp
     schema/script_schema.cpp schema/sweep_schema.cpp schema/training_schema.cpp
     "${examples}"

@@ -99,7 +99,7 @@ SHORT = " --set run.epochs=4 --set optimizer.learning_rate.warmup_epochs=0"
 SHRUNK = {
     r"^consim run (quickstart|mine.toml|ring.toml)": r"\g<0>" + SMALL,
     r"^consim batch topology-study": r"\g<0> --only family=ring,seed=1" + SMALL,
-    r"^consim study non-iid-torus.*": r"\g<0> --phases 2 --fractions 1/2 --set topology.nodes=9 --set run.steps=8",
+    r"^consim study non-iid-ring.*": r"\g<0> --phases 2 --fractions 1/2 --set topology.nodes=9 --set run.steps=8",
     r"^consim batch graphs.toml": r"\g<0> --only seed=1 --set run.epochs=1",
     r"^consim run multi30k": r"\g<0> --set workload.data_dir=. --set workload.vocabulary=300 --set run.epochs=2"
     " --set workload.model.width=8 --set run.translations=2 --set workload.tokenised=false",
