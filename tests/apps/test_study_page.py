@@ -11,11 +11,68 @@ import unittest
 import h5py
 import numpy
 import program
+from scipy import integrate, optimize, stats
 
 FOLDER = program.SCENARIOS.parent / "docs/study"
 SUMMARY = runpy.run_path(str(FOLDER / "summary.py"))
 NAMES = sorted({path.stem.rpartition("-")[0] for path in FOLDER.glob("stages/*.h5")})
 PAGE = FOLDER.with_suffix(".md").read_text(encoding="utf-8")
+
+
+def dunnett(arms, degrees):
+    """Returns the two-sided critical value at 95 %, by integrating over the baseline's error z and the deviation s."""
+    z, weights = numpy.polynomial.hermite_e.hermegauss(40)
+
+    def density(s, bound):
+        inside = stats.norm.cdf(z + 2**0.5 * bound * s) - stats.norm.cdf(z - 2**0.5 * bound * s)
+        return numpy.average(inside**arms, 1, weights) * stats.chi.pdf(s[:, 0], degrees, scale=degrees**-0.5)
+
+    s = numpy.linspace(0, 5, 1001)[:, None]
+    return optimize.brentq(lambda bound: integrate.simpson(density(s, bound), s[:, 0]) - 0.95, 1.9, 20, xtol=1e-6)
+
+
+def judged(arms, baseline, tolerance):
+    """Yields the margin and the verdict of arms that are tested together, by the formulas of analysis/verdict.h."""
+    values = numpy.array([arm["values"] for arm in (baseline, *arms)])
+    gains, (m, n) = values[1:] - values[0], values[1:].shape
+    residuals = values - values.mean(0) - values.mean(1, keepdims=True) + values.mean()
+    pooled, own = 2 * (residuals**2).sum() / (m * (n - 1)), gains.var(1, ddof=1)
+    critical = dunnett(m, (n - 1) * own.sum() ** 2 / (own**2).sum())
+    for mean, variance in zip(gains.mean(1), own):
+        margin = critical * math.sqrt(max(pooled, variance) / n)
+        alone = stats.t.ppf(1 - 0.025 / m, n - 1) * math.sqrt(variance / n)
+        if mean - margin >= -tolerance:
+            yield margin, "helpful" if mean > max(margin, tolerance - margin) else "harmless"
+        elif mean < -max(margin, tolerance):
+            yield margin, "harmful"
+        else:
+            yield (alone, "harmless") if mean - alone >= -tolerance else (margin, "undecided")
+
+
+class StoredAnswers(unittest.TestCase):
+    def setUp(self):
+        self.studies = [json.loads(path.read_text()) for path in sorted(FOLDER.glob("regimes/*.json"))]
+
+    def test_the_verdicts_follow_from_the_values_of_the_seeds(self):
+        for study in self.studies:
+            baseline, *others = study["arms"]
+            tests = [(list(arms), baseline) for _, arms in itertools.groupby(others, lambda arm: arm["phase"])]
+            if fresh := study["confirmation"] or study.get("rejected"):
+                tests.append((fresh["arms"][1:], fresh["arms"][0]))
+            for arms, rival in tests:
+                for arm, (margin, verdict) in zip(arms, judged(arms, rival, study["tolerance"])):
+                    self.assertEqual(arm["verdict"], verdict, arm["name"])
+                    # The page has three digits, and both integrations are good to four.
+                    self.assertAlmostEqual((arm["high"] - arm["difference"]) / margin, 1, delta=1e-3, msg=arm["name"])
+
+    def test_the_schedules_of_the_regimes_are_the_fastest_acceptable_ones(self):
+        for study in self.studies[:2]:
+            baseline, *others = study["arms"]
+            good = [arm for arm in others if arm["verdict"] in ("harmless", "helpful")]
+            for choice in study["schedule"]:
+                arms = [baseline, *(arm for arm in good if arm["phase"] == choice["phase"])]
+                best = min(arms, key=lambda arm: arm["simulated_seconds"])
+                self.assertEqual((choice["gossips"], choice["fraction"]), (best is not baseline, best["fraction"]))
 
 
 class Summary(program.ProgramTest):

@@ -154,6 +154,12 @@ class Release2a4a539e(unittest.TestCase):
         arms = {arm["name"]: arm["values"] for arm in json.loads(pathlib.Path("study/study.json").read_text())["arms"]}
         for stored in stored_arms:  # the test losses of two seeds, to which the program adds a third
             self.assertEqual(arms[stored["name"]][:-1], stored["values"])
+        # These two arms take the same time with every seed, so their means equal the time of today's third run.
+        extended = json.loads(pathlib.Path("study/study.json").read_text())
+        for arm in extended["arms"][:2]:
+            today = consim.open_result(f"study/{arm['name']},seed=3.h5").simulated_seconds
+            self.assertAlmostEqual(arm["simulated_seconds"], today, delta=1e-12)  # far below the clock's 1 ns
+        self.assertIn("timed again", " ".join(extended["caveats"]))
         for name, (created, first_rows) in paused.items():
             resumed = consim.open_result(name)
             self.assertEqual(resumed.attributes["created"], created, name)  # it didn't start over
