@@ -86,7 +86,7 @@ def table(
     baseline: str | float | None = None,
     labels: Mapping[str, str] | None = None,
     format: str | None = None,
-) -> Any:
+) -> pandas.DataFrame | str:
     """Compares results in a table. Warns about incomplete runs, skipped files and unfair comparisons.
 
     With `rows`, `columns`, `baseline`, `labels` or `format`, it is the table of the `consim table` command: its rows
@@ -136,7 +136,7 @@ def table(
         text, cells = _engine.tabulate(some_paths_of(results), _distinct(values), options, _pairs(labels), warn_caller)
         frame = pandas.DataFrame(list(cells.values()), index=pandas.Index(cells, name=rows or "run"))
         return _numeric(frame, frame.columns) if format is None else str(text)
-    found = _engine.compare(paths_of(results), _distinct(values), over_seeds)
+    found = _engine.data_frame(paths_of(results), _distinct(values), over_seeds)
     paths = [pathlib.Path(path) for path in found["paths"]]
     names = [path.stem for path in paths]
     if len(set(names)) < len(names):

@@ -67,7 +67,7 @@ class Sweep:
         self.tuned: dict[str, dict[str, Any]] = {}
         self.trials: dict[str, Result] = {}
 
-    def table(self, *values: str, **options: Any) -> Any:
+    def table(self, *values: str, **options: Any) -> pandas.DataFrame | str:
         """Compares the sweep's results; see `consim.table` for the arguments and the returned table.
 
         With `arms`, `over_seeds` averages each arm separately, and the column "arm" has its name."""

@@ -152,7 +152,7 @@ nb::tuple tabulated(const Texts& results, const Texts& values, const Texts& opti
 }
 
 /// Selects and averages runs with the code of `consim table`. Requires distinct `values`.
-nb::dict compare(const Texts& given, Texts values, bool over_seeds) {
+nb::dict data_frame(const Texts& given, Texts values, bool over_seeds) {
   Texts notes, paths, statuses, names;
   const auto note = [&](const std::string& text) { notes.push_back(text); };
   Runs runs = over_seeds ? run::read_runs(given, {}, note) : run::read_compared(given, note);
@@ -163,7 +163,7 @@ nb::dict compare(const Texts& given, Texts values, bool over_seeds) {
   std::erase_if(values, [&](const std::string& value) {
     if (!is_key_value(value, runs)) return false;
     if (std::ranges::count(keys, value, &KeyColumn::key) == 0)
-      keys.push_back({value, headings_of(runs, value)});
+      keys.push_back({value, key_values(runs, value)});
     return true;
   });
   if (values.empty()) values = {"test_accuracy"};
@@ -215,7 +215,7 @@ void bind_results(nb::module_& module) {
   // Each table's columns in the order of docs/result-file.md; the files list them alphabetically.
   module.attr("columns") = columns_of<StepRow, EvaluationRow, PhaseRow, NodeRow, EventRow, LinkRow,
                                       PathRow, TimelineRow, ClientRow>();
-  module.def("compare", &compare, "paths"_a, "values"_a, "over_seeds"_a);
+  module.def("data_frame", &data_frame, "paths"_a, "values"_a, "over_seeds"_a);
   module.def("tabulate", &tabulated, "results"_a, "values"_a, "options"_a, "labels"_a, "warn"_a);
   module.def(
       "add_notes", [](const std::string& path, const Texts& notes) { add_notes(path, notes); },

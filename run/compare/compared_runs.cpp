@@ -15,6 +15,7 @@
 #include "analysis/topology_facts.h"
 #include "base/errors.h"
 #include "base/joined.h"
+#include "base/option_names.h"
 #include "run/assembly/phases.h"
 #include "run/batch/tuning.h"
 #include "run/compare/time_to_target.h"
@@ -311,9 +312,10 @@ void note_overshoot(const std::vector<ComparedRun>& runs, bool is_time,
     notes.push_back(fmt::format(
         "the runs overshoot run.stop_when.{} = {} unequally, since they stop only at evaluations: "
         "{} used {}, and {} used {}. Evaluate more often with run.evaluate_every_steps, or let "
-        "`consim compare {}` fit each run's length to the budget",
+        "{} fit each run's length to the budget",
         spent.column, text(budget), most.second, text(most.first), least.second, text(least.first),
-        is_time ? "--time" : "--traffic"));
+        is_time ? base::spelled({"`consim compare --time`", "consim.compare(time=...)"})
+                : base::spelled({"`consim compare --traffic`", "consim.compare(traffic=...)"})));
   }
 }
 

@@ -166,6 +166,10 @@ bool is_key_value(const std::string& value, const std::vector<ComparedRun>& runs
   return is_scenario_key(value, runs);
 }
 
+std::vector<std::string> key_values(const std::vector<ComparedRun>& runs, const std::string& key) {
+  return headings_of(runs, is_scenario_key(key + ".peak", runs) ? key + ".peak" : key);
+}
+
 void require_key(const std::string& option, const std::string& key,
                  const std::vector<ComparedRun>& runs) {
   const std::vector<std::string> facts = analysis::fact_names(compared_files(runs));

@@ -65,6 +65,9 @@ std::string option_name(std::string option);
 /// Returns whether a value of a table is a scenario key rather than a quantity. Throws InputError
 /// if it is a misspelled key.
 bool is_key_value(const std::string& value, const std::vector<ComparedRun>& runs);
+/// Returns such a key's value in each run. A learning rate stands for its peak, without the
+/// schedule.
+std::vector<std::string> key_values(const std::vector<ComparedRun>& runs, const std::string& key);
 
 /// Throws InputError for `option` if no run has the key.
 void require_key(const std::string& option, const std::string& key,

@@ -1,6 +1,6 @@
 // Draws results as a figure, for `consim plot` and `consim.plot`.
 //
-//   plot_results({.results = {"results/"}, .output = "time.pdf", .against = "simulated_time"}, print);
+//   plot_results({.results = {"results/"}, .output = "loss.pdf", .against = "step"}, print);
 //
 // Errors: InputError, also for a file that exists unless `overwrite` is set.
 #pragma once

@@ -82,14 +82,16 @@ std::string shown_outcome(const results::ResultSummary& run) {
 std::vector<analysis::TableEntry> table_entries(const std::vector<ComparedRun>& runs,
                                                 const TableRequest& options,
                                                 const TableValues& values) {
-  const scenarios::FormerValues former = former_values(runs);
   std::vector<analysis::TableEntry> entries;
-  for (const ComparedRun& run : runs)
-    for (const auto& [text, quantity, title] : values)
+  for (const auto& [text, quantity, title] : values) {
+    const auto texts = quantity ? std::vector<std::string>(runs.size()) : key_values(runs, text);
+    auto own = texts.begin();
+    for (const ComparedRun& run : runs)
       entries.push_back({run.row, options.columns.empty() ? title : run.column,
                          quantity ? quantity_of(run.file, *quantity) : std::nullopt,
                          shown_outcome(run.file.summary), run.at_border, run.scenario.seed,
-                         quantity ? "" : joined_heading(run, text, former)});
+                         *own++});
+  }
   return entries;
 }
 

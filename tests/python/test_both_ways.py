@@ -242,6 +242,14 @@ class OnResults(unittest.TestCase):
         grid = python(consim.table, "runs", values[1], rows="seed", columns="topology.family")[0]
         self.assertEqual(grid.loc["2", ["star", "star_runs"]].tolist(), [each.loc["star-2", values[1]], 1])
 
+    def test_table_shows_the_tuned_learning_rate(self):
+        schedule = {"optimizer.learning_rate": {"peak": 1.0, "warmup_steps": 2}}
+        tune = {"axes": {"optimizer.learning_rate.peak": [0.001, 0.1]}, "seeds": [9], "lowest": "train_loss"}
+        sweep = python(consim.sweep, "quadratic.toml", set=schedule, tune=tune, output_dir="tuned")[0]
+        for options in ({}, {"over_seeds": True}, {"rows": "topology.family"}):
+            frame = python(sweep.table, "optimizer.learning_rate", **options)[0]
+            self.assertEqual(frame["optimizer.learning_rate"].tolist(), list(sweep.tuned[""].values()))
+
     def test_plot(self):
         for words, values, options in (
             ([], [], {}),
@@ -316,8 +324,9 @@ class OnResults(unittest.TestCase):
             (["time-11.h5", "time-36.h5"], "time-36 used 36 s, and time-11 used 11 s"),
             (["bytes-1.h5", "bytes-5.h5"], "bytes-5 used 60 MB, and bytes-1 used 24 MB"),
         ):
-            self.both(["table", *results, "--value=train_loss"], consim.table, results, "train_loss", notes=[note])
-            self.both(["plot", *results, "-o", "budget.svg", "--overwrite"], consim.plot, results, notes=[note])
+            printed = command("table", *results)[1] + command("plot", *results, "-o", "budget.svg", "--overwrite")[1]
+            warned = python(consim.table, results)[1] + python(consim.plot, results)[1]
+            self.assertEqual([note in one for one in printed + warned], [True] * 4)
             self.assertIn(note, consim.report(results, "budget.html", overwrite=True).read_text())
         self.assertEqual(command("table", "time-36.h5")[1], [])
         self.assertEqual(command("table", "time-11.h5", "time-36.h5", "--value=steps/train_loss@9s")[1], [])

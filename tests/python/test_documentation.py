@@ -37,6 +37,10 @@ class Documentation(unittest.TestCase):
         needs = run_examples(DOCS / "large-models.md", {})["needs"]
         self.assertTrue(0 < needs.memory < needs.budget)
 
+    def test_the_guide_to_figures_plots_a_sweep(self):
+        run_examples(DOCS / "figures.md", {}, "From Python")
+        self.assertIn(">Star<", pathlib.Path("families.svg").read_text(encoding="utf-8"))
+
     def test_the_guide_to_checkpoints_sets_a_time_limit(self):
         self.addCleanup(signal.signal, signal.SIGALRM, signal.getsignal(signal.SIGALRM))
         names = run_examples(DOCS / "checkpoints.md", {}, "Signal handlers in Python")
