@@ -44,6 +44,7 @@ Command launch_command(CLI::App& program, const std::vector<std::string>& script
 Command validate_command(CLI::App& program);
 Command batch_command(CLI::App& program);
 Command study_command(CLI::App& program);
+Command compare_command(CLI::App& program);
 Command estimate_command(CLI::App& program);
 Command topology_command(CLI::App& program);
 Command info_command(CLI::App& program);

@@ -133,8 +133,8 @@ std::vector<Command> all_commands(CLI::App& program, const std::vector<std::stri
   const std::vector<Group> groups = {
       {"Run",
        {init_command(program), run_command(program), launch_command(program, script_words),
-        batch_command(program), study_command(program), watch_command(program),
-        validate_command(program), estimate_command(program)}},
+        batch_command(program), compare_command(program), study_command(program),
+        watch_command(program), validate_command(program), estimate_command(program)}},
       {"Analyze results",
        {info_command(program), explain_command(program), plot_command(program),
         report_command(program), table_command(program), diff_command(program),

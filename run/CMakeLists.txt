@@ -7,7 +7,7 @@ add_custom_target(consim_git_revision BYPRODUCTS "${git_revision}"
 consim_add_module(run
   HEADERS
     inputs/build_version.h inputs/input_files.h inputs/phase_summary.h inputs/reference_run.h
-    assembly/assemble.h assembly/assembly.h assembly/federated.h assembly/limits.h assembly/machine.h
+    assembly/assemble.h assembly/assembly.h assembly/dry_run.h assembly/federated.h assembly/limits.h assembly/machine.h
     assembly/membership.h assembly/memory_budget.h assembly/methods.h assembly/network.h assembly/phases.h
     resume/checkpoints.h resume/extension.h resume/numerics.h
     notes/fabric_notes.h notes/method_notes.h notes/notes.h notes/ring_note.h notes/unused_keys.h
@@ -18,18 +18,18 @@ consim_add_module(run
     assembly/client_results.h assembly/client_rounds.h assembly/ordered_tests.h assembly/private_state.h
     assembly/overlap.h assembly/tied_names.h
     resume/numerics_text.h
-    notes/checked_range.h notes/idle_values.h notes/note_sink.h notes/run_notes.h
+    notes/checked_range.h notes/idle_values.h notes/note_sink.h notes/run_notes.h notes/starvation.h
     host_clock.h row_outputs.h stored_model.h
   SOURCES
     inputs/build_version.cpp inputs/input_files.cpp inputs/phase_summary.cpp inputs/reference_run.cpp
     inputs/scenario_source.cpp inputs/stored_run.cpp
     assembly/assemble.cpp assembly/client_results.cpp assembly/client_rounds.cpp assembly/federated.cpp
-    assembly/federated_notes.cpp assembly/limits.cpp assembly/machine.cpp
+    assembly/dry_run.cpp assembly/federated_notes.cpp assembly/limits.cpp assembly/machine.cpp
     assembly/membership.cpp assembly/memory_budget.cpp assembly/methods.cpp assembly/network.cpp assembly/overlap.cpp
     assembly/ordered_tests.cpp assembly/phases.cpp assembly/private_state.cpp assembly/tied_names.cpp
     resume/branches.cpp resume/checkpoints.cpp resume/extension.cpp resume/numerics.cpp
     notes/fabric_notes.cpp notes/method_notes.cpp notes/notes.cpp notes/ring_note.cpp notes/run_notes.cpp
-    notes/checked_range.cpp notes/idle_values.cpp notes/note_sink.cpp notes/unused_keys.cpp
+    notes/checked_range.cpp notes/idle_values.cpp notes/note_sink.cpp notes/starvation.cpp notes/unused_keys.cpp
     ending.cpp execute.cpp forecast.cpp memory.cpp plan.cpp problems.cpp result_header.cpp row_outputs.cpp script.cpp
     stored_model.cpp with_pilots.cpp
     timing/gossip_time.cpp timing/retiming.cpp
@@ -51,8 +51,10 @@ consim_add_module(experiments
     timing/calibration.h timing/measured_steps.h timing/nccl_tests.h timing/step_profile.h timing/topology_ranking.h
     timing/remedies.h timing/suggested_keys.h timing/what_if.h
     batch/gpu_assignment.h batch/schedule.h batch/shared_folder.h
-    compare/compared_runs.h compare/continued_runs.h compare/time_to_target.h
+    compare/compared_runs.h compare/continued_runs.h compare/run_figure.h compare/run_table.h compare/time_to_target.h
     compare/exports.h compare/grouping.h compare/key_columns.h compare/labels.h compare/run_diff.h study/html_report.h
+    compare/answer_files.h compare/criterion.h
+    methods/comparison.h methods/design.h methods/search.h methods/trials.h
     study/answer.h study/choice.h study/clock.h study/design.h study/presentation.h study/study.h
   SOURCES
     timing/calibration.cpp timing/measured_steps.cpp timing/nccl_tests.cpp timing/step_profile.cpp
@@ -60,8 +62,10 @@ consim_add_module(experiments
     batch/gpu_assignment.cpp
     batch/halving.cpp batch/plan.cpp batch/schedule.cpp batch/shared_folder.cpp batch/tuned_batch.cpp batch/tuning.cpp
     compare/compared_runs.cpp compare/continued_runs.cpp compare/time_to_target.cpp
+    compare/run_figure.cpp compare/run_table.cpp
     compare/exports.cpp compare/grouping.cpp compare/key_columns.cpp compare/labels.cpp compare/run_diff.cpp
-    study/html_report.cpp
+    compare/answer_files.cpp compare/criterion.cpp study/html_report.cpp
+    methods/comparison.cpp methods/design.cpp methods/search.cpp methods/trials.cpp
     study/answer.cpp study/choice.cpp study/clock.cpp study/design.cpp study/presentation.cpp study/sentences.cpp
     study/study.cpp
   PUBLIC consim::analysis consim::run consim::scenarios

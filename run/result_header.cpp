@@ -109,26 +109,6 @@ results::WorkRecord work_record(const Assembly& parts) {
   return record;
 }
 
-// Returns −1 if the average would take longer than a run may model.
-std::int64_t average_nanoseconds(const sim::Cluster& cluster) {
-  try {
-    check_all_reduce(cluster);
-  } catch (const base::InputError&) {
-    return -1;
-  }
-  const base::Bytes size = cluster.message_size;
-  if (sim::ServerTransfers::is_needed(cluster)) return server_average_time(cluster, size).count();
-  if (has_client_links(cluster))  // among the first clients
-    return cluster.nodes > sim::kMaxButterflyNodes &&
-                   (cluster.all_reduce == sim::AllReduce::kButterfly ||
-                    cluster.nodes > scenarios::kMaxFlowNodes)
-               ? -1
-               : average_nanoseconds(in_step(cluster, 0));
-  return (cluster.server_bandwidth ? server_cost(cluster, size)
-                                   : all_reduce_cost(cluster, cluster.all_reduce, size))
-      .duration.count();
-}
-
 double majority_share(const sim::SamplesOfNodes& samples) {
   if (samples.classes == 0 || samples.labels.empty()) return 0;
   std::map<std::int32_t, std::int64_t> counts;
@@ -162,6 +142,25 @@ std::string host_name() {
 }
 
 }  // namespace
+
+std::int64_t average_nanoseconds(const sim::Cluster& cluster) {
+  try {
+    check_all_reduce(cluster);
+  } catch (const base::InputError&) {
+    return -1;
+  }
+  const base::Bytes size = cluster.message_size;
+  if (sim::ServerTransfers::is_needed(cluster)) return server_average_time(cluster, size).count();
+  if (has_client_links(cluster))  // among the first clients
+    return cluster.nodes > sim::kMaxButterflyNodes &&
+                   (cluster.all_reduce == sim::AllReduce::kButterfly ||
+                    cluster.nodes > scenarios::kMaxFlowNodes)
+               ? -1
+               : average_nanoseconds(in_step(cluster, 0));
+  return (cluster.server_bandwidth ? server_cost(cluster, size)
+                                   : all_reduce_cost(cluster, cluster.all_reduce, size))
+      .duration.count();
+}
 
 record::ResultHeader basic_header(const Scenario& scenario) {
   record::ResultHeader header;

@@ -17,6 +17,9 @@
 
 namespace consim::run {
 
+/// Returns the time of one exact average of the models, or −1 if a run may not model one so long.
+std::int64_t average_nanoseconds(const sim::Cluster& cluster);
+
 /// Builds the part of a header that doesn't depend on the model, data or graph.
 record::ResultHeader basic_header(const scenarios::Scenario& scenario);
 /// Builds the header of a result file. The eigenvalues of W are computed for up to 2048 nodes (512

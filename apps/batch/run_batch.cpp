@@ -257,7 +257,8 @@ class Processes {
     schedule_.end(one.run, ending_of_child(status, *one.child, signal_ != 0));
     const bool is_shared = run.begins_at && runs_[run.begins_at->run].belongs_to != run.belongs_to;
     if (is_shared) times.saved_seconds = one.child->progress().branched_seconds;
-    board_.ended(run, times.wall_seconds, one.child->progress());
+    if (!options_.is_quiet || run.state.status != run::RunStatus::kComplete)
+      board_.ended(run, times.wall_seconds, one.child->progress());
     show_notes(run);
   }
 

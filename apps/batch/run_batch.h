@@ -28,6 +28,7 @@ struct BatchOptions {
   run::ScheduleOptions schedule = {};
   /// Receives the name of a run, and each note that its result has stored.
   std::function<void(const std::string&, const std::string&)> note = [](auto&, auto&) {};
+  bool is_quiet = false;  ///< complete runs get no line
 };
 
 struct BatchReport {

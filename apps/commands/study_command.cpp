@@ -8,14 +8,13 @@
 
 #include "analysis/aligned_text.h"
 #include "analysis/svg.h"
-#include "apps/batch/jobs.h"
+#include "apps/batch/stages.h"
 #include "apps/command.h"
 #include "apps/own_share.h"
 #include "apps/run_summary.h"
 #include "apps/terminal/print.h"
 #include "apps/terminal/progress.h"
 #include "base/cores.h"
-#include "run/batch/tuned_batch.h"
 #include "run/forecast.h"
 #include "run/study/study.h"
 #include "scenarios/loading/load.h"
@@ -26,7 +25,7 @@ namespace {
 struct StudyCommandOptions {
   std::string scenario, folder;
   std::vector<std::string> overrides, boundaries, fractions;
-  run::StudyOptions question = {.prefix = "--"};
+  run::StudyOptions question = {{.prefix = "--"}};
   JobOptions work;
   bool dry_run = false, json = false;
 };
@@ -58,20 +57,6 @@ run::StudySubject subject_of(const StudyCommandOptions& options) {
     base::refuse_file(options.scenario, "is a result, not a scenario",
                       "pass the scenario's TOML file");
   return run::load_study_subject(scenarios::named_text(options.scenario), options.overrides);
-}
-
-void show_note(const run::Study& study, const std::string& note, NotePrinter& notes) {
-  if (own_rank().number == 0 && !study.has_caused(note)) notes.of_plan(note);
-}
-
-run::TunedBatch plan_stage(const run::Study& study, const JobOptions& work,
-                           NotePrinter& notes) try {
-  run::BatchRequest request{.sweep = study.sweep()};
-  request.existing.retry_failed = work.retry_failed;
-  request.note = [&](const std::string& note) { show_note(study, note, notes); };
-  return plan_tuned(run::load_points(study.sweep()), std::move(request));
-} catch (const base::InputError& error) {
-  throw study.located(error);
 }
 
 // The time is that of the scenario's own gossip, measured for a moment.
@@ -112,25 +97,6 @@ int print_dry_run(const run::Study& study, const run::Batch& batch,
   return kDone;
 }
 
-// Every process waits for all runs of a stage, since the next one follows from their results.
-int execute_stage(const run::Study& study, const JobOptions& work, NotePrinter& notes) {
-  const std::string name = study.sweep().directory.string();
-  const run::SharedFolder folder(name);
-  check_locks(folder, name);
-  run::TunedBatch plan = plan_stage(study, work, notes);
-  folder.mark();
-  study.write_sweep();
-  const Rank rank = own_rank();
-  BatchOptions how{
-      .schedule = {.awaits_others = true, .keeps_failed = rank.count > 1 && rank.number == 0}};
-  how.note = [&](const std::string& run, const std::string& note) {
-    if (!study.has_caused(note)) notes.of_run(run, note);
-  };
-  const BatchReport report = run_jobs(plan.batch, work, folder, std::move(how));
-  for (const std::string& note : final_notes(plan, "--retry-failed")) show_note(study, note, notes);
-  return exit_code(reports(plan.batch), report);
-}
-
 void print_answer(const run::Study& study, const StudyCommandOptions& options) {
   if (options.json) return print_json(Json::parse(study.json()));
   print_text(study.text());
@@ -147,12 +113,15 @@ int run_study(const StudyCommandOptions& options) {
   const bool leads = own_rank().number == 0;
   if (leads) print_notes(study.design().notes);
   NotePrinter notes;
+  const Stage stage{study.sweep(), [&](const auto& error) { return study.located(error); },
+                    [&](const auto& note) { return study.has_caused(note); }, /*is_quiet=*/false,
+                    [&] { study.write_sweep(); }};
   if (options.dry_run)
-    return print_dry_run(study, plan_stage(study, options.work, notes).batch, options);
+    return print_dry_run(study, plan_stage(stage, options.work, notes).batch, options);
   note_idle_machines("study");
   int code = kDone;
   do {
-    code = std::max(code, execute_stage(study, options.work, notes));
+    code = std::max(code, execute_stage(stage, options.work, notes));
     if (code > kEndedEarly) {  // a signal
       print_note("consim: to continue, run the same command again");
       return code;
@@ -176,16 +145,7 @@ void add_question_options(CLI::App& app, StudyCommandOptions& options) {
            "(default: 1/2,1/4,1/8)");
   app.add_option("--seeds", question.seeds,
                  "number of seeds, counted up from the scenario's (default: 3)");
-  app.add_option("--metric", question.metric,
-                 "metric to compare, as in `consim table` (default: the test metric, or else the "
-                 "loss)");
-  app.add_option("--goal", question.goal,
-                 "whether the highest or the lowest metric is best (default: as its name implies)")
-      ->check(CLI::IsMember({"highest", "lowest"}));
-  app.add_option("--tolerance", question.tolerance,
-                 "largest harmless loss: a number in the metric's units, or a percentage, "
-                 "which means points of an accuracy and otherwise a share of the baseline's value "
-                 "(default: 1%)");
+  add_criterion_options(app, question);
   app.add_option("--ddp-learning-rate", question.ddp_learning_rate,
                  "peak learning rate of DistributedDataParallel, if you have tuned it separately "
                  "(default: the scenario's)");
@@ -217,7 +177,7 @@ Command study_command(CLI::App& program) {
       "Repeat the command to resume it, to add seeds, or to judge the same runs by another metric\n"
       "or tolerance.\n\n"
       "Examples:\n"
-      "  consim study non-iid-torus -o results/consensus --dry-run\n"
+      "  consim study non-iid-ring -o results/consensus --dry-run\n"
       "  consim study mine.toml -o results/mine --seeds 5 --tolerance 0.5%");
   return {app, [options] { return run_study(*options); }};
 }

@@ -21,7 +21,7 @@ class Context:
     """The argument that a function gets if it has a parameter `context` without a default.
 
     Functions for `step=`, `loss=` and `optimizer=` can read all attributes. Those for `model=`, `scheduler=` and
-    `rule=` serve all nodes, so they can read only `params`. In the trial steps before a run, `round_steps` and
+    `rule=` serve all nodes, so they can read only `params`, and `scheduler=` also `total_steps`. In the trial steps before a run, `round_steps` and
     `samples` are 2.
 
     A model or a loss module may also have the methods `on_round_start(self, context)` and
@@ -41,6 +41,14 @@ class Context:
         self.params = params
         self._place: tuple[int, int, int] | None = None
         self._rounds = rounds
+        self._total_steps: int | None = None
+
+    @property
+    def total_steps(self) -> int:
+        """The number of steps in the whole run. Only `scheduler=` can read it."""
+        if self._total_steps is None:
+            raise _engine.InputError("context.total_steps is unknown here; read it in scheduler=")
+        return self._total_steps
 
     @property
     def node(self) -> int | None:

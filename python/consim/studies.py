@@ -6,6 +6,7 @@ print(answer)
 
 from __future__ import annotations
 
+import html
 import inspect
 import json
 import math
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     import pandas
 
 _NOT_FOR_STUDIES = {
+    "arms": "a study derives its own arms from one algorithm; compare named variants with consim.sweep",
     "axes": "a study derives its own sweep; use seeds= for the seeds, and a study in its own folder for other values",
     "tune": "a study compares runs with the same hyperparameters; tune them with consim.sweep first",
     "program": "a script has its own communication, which a study can't control; pass model= instead",
@@ -90,10 +92,7 @@ class Study:
         return self._text.rstrip("\n")
 
     def _repr_html_(self) -> str:
-        import html
-
-        figure = self.figure.read_text(encoding="utf-8") if self.figure and self.figure.exists() else ""
-        return f'<pre style="white-space: pre-wrap">{html.escape(self._text)}</pre>{figure}'
+        return as_html(self._text, self.figure)
 
 
 def study(
@@ -133,7 +132,7 @@ def study(
         ddp_learning_rate: The peak learning rate of DDP, if you have tuned it separately. It acts like
             `optimizer.learning_rate.peak`, which is its default.
         **arguments: The arguments of `consim.sweep`, such as `model`, `loss`, `train`, `test`, `set` and `executor`,
-            except for `axes`, `tune` and `program`.
+            except for `arms`, `axes`, `tune` and `program`.
 
     Returns:
         The verdicts, the recommendation and the results.
@@ -153,23 +152,20 @@ def study(
     options.has_local_tests = given["local_test"] is not None
     options.has_own_optimizer = given["optimizer"] is not None
     if ddp_learning_rate is not None and callable(given["optimizer"]):
-        _require_rate(given["optimizer"])
-    if phases is not None and not (phases := _listed(phases)):
+        require_rate(given["optimizer"], "ddp_learning_rate is given")
+    if phases is not None and not (phases := listed(phases)):
         raise _engine.InputError("phases: the list is empty; expected at least one phase, or None for all")
-    for name, value, expected in (
-        ("boundaries", _listed(boundaries), "a list of numbers, such as [0.5]"),
+    set_options(
+        options,
+        ("boundaries", listed(boundaries), "a list of numbers, such as [0.5]"),
         ("phases", phases or [], "a list of integers"),
-        ("fractions", _listed(fractions), "a list of numbers, such as [0.5]"),
+        ("fractions", listed(fractions), "a list of numbers, such as [0.5]"),
         ("seeds", seeds, "the number of seeds"),
         ("metric", metric_names.as_quantity(metric, names) if isinstance(metric, str) else metric or "", "a name"),
         ("goal", goal or "", '"highest" or "lowest"'),
         ("tolerance", str(tolerance), "a number"),
         ("ddp_learning_rate", ddp_learning_rate, "a number"),
-    ):
-        try:
-            setattr(options, name, value)
-        except TypeError:
-            raise _engine.InputError(f"{name}: found {value!r}; expected {expected}") from None
+    )
     folder = pathlib.Path(output_dir).absolute()
     planned = _plan(given, options, folder)
     warn = sweeps.Warner(planned.has_caused)
@@ -196,13 +192,29 @@ def _sweep_arguments(
     return dict(bound.arguments)
 
 
-def _require_rate(optimizer: Any) -> None:
+def as_html(text: str, figure: pathlib.Path | None) -> str:
+    """Returns an answer and its figure for a notebook."""
+    drawing = figure.read_text(encoding="utf-8") if figure and figure.exists() else ""
+    return f'<pre style="white-space: pre-wrap">{html.escape(text)}</pre>{drawing}'
+
+
+def set_options(options: Any, *values: tuple[str, Any, str]) -> None:
+    """Sets each (name, value, description of the valid values) in the engine's options."""
+    for name, value, expected in values:
+        try:
+            setattr(options, name, value)
+        except TypeError:
+            raise _engine.InputError(f"{name}: found {value!r}; expected {expected}") from None
+
+
+def require_rate(optimizer: Any, cause: str) -> None:
+    """Rejects a function for `optimizer=` that doesn't take the scenario's learning rate."""
     from consim._updates import recipe
 
     if not recipe.takes_rate(optimizer):
         raise _engine.InputError(
-            "ddp_learning_rate: optimizer= sets its own learning rate; give that function a parameter named lr, "
-            "without a default"
+            f"optimizer= sets its own learning rate, but {cause}; give that function a parameter named lr, without a "
+            "default"
         )
 
 
@@ -214,7 +226,7 @@ def _plan(given: Mapping[str, Any], options: _engine.StudyOptions, folder: pathl
     return _engine.Study(*keys, rule and rule_state.Instances(rule), given["model"] is not None, options, str(folder))
 
 
-def _listed(values: Any) -> list[Any]:
+def listed(values: Any) -> list[Any]:
     return list(values) if isinstance(values, Iterable) and not isinstance(values, str) else [values]
 
 

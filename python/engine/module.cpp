@@ -10,6 +10,7 @@
 #include "base/locks.h"
 #include "base/option_names.h"
 #include "python/engine/callback.h"
+#include "python/engine/comparison.h"
 #include "python/engine/counted_work.h"
 #include "python/engine/cpu_kernels.h"
 #include "python/engine/data.h"
@@ -55,6 +56,7 @@ NB_MODULE(_engine, module) {
   bind_sweep(module);
   bind_gpus(module);
   bind_study(module);
+  bind_comparison(module);
   bind_results(module);
   bind_data(module);
   bind_counted_work(module);

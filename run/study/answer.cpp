@@ -11,6 +11,7 @@
 #include "analysis/training_faults.h"
 #include "base/errors.h"
 #include "base/joined.h"
+#include "run/compare/answer_files.h"
 #include "run/resume/numerics.h"
 #include "run/study/choice.h"
 #include "run/study/clock.h"
@@ -137,7 +138,7 @@ struct ArmReader {
 
 // Gives verdicts to arms that are tested together.
 void judge(std::span<StudyArm> arms, const StudyArm& baseline, const StudyAnswer& answer) {
-  const double sign = answer.is_highest_best ? 1 : -1;
+  const double sign = answer.sign();
   std::vector<StudyArm*> complete;
   std::vector<std::vector<double>> gains;
   for (StudyArm& arm : arms) {
@@ -158,21 +159,6 @@ void judge(std::span<StudyArm> arms, const StudyArm& baseline, const StudyAnswer
     if (arm.verdict == Verdict::kUndecided)
       arm.seeds_to_decide = seeds_to_decide(effects[a], answer.tolerance);
   }
-}
-
-// `file` is a complete run of the baseline, if there is one.
-analysis::Quantity metric_of(const StudyOptions& options, const std::optional<ResultFile>& file) {
-  if (!file)
-    return analysis::parse_quantity(options.metric.empty() ? "train_loss" : options.metric);
-  std::vector<std::string> names = {options.metric};
-  if (options.metric.empty()) names = {analysis::kScores.begin(), analysis::kScores.end()};
-  for (const std::string& name : names)
-    if (auto metric = analysis::parse_quantity(name, {&*file}); quantity_of(*file, metric))
-      return metric;
-  throw base::InputError(
-      {.key = options.prefix + "metric",
-       .what = fmt::format("the baseline has no value of {}", base::joined(names, " or ")),
-       .allowed = "repeat the study with another metric, which reuses the runs"});
 }
 
 std::string seeds_text(const std::vector<std::uint64_t>& seeds) {
@@ -293,13 +279,10 @@ StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>&
     return Paths(results).subspan(arm * seeds.size(), seeds.size());
   };
   const std::optional<ResultFile> example = first_complete(paths_of(0));
-  StudyAnswer answer{.metric = metric_of(options, example), .seeds = seeds};
-  answer.is_highest_best = options.goal.empty() ? better(answer.metric) == analysis::Better::kMore
-                                                : options.goal == "highest";
+  StudyAnswer answer{criterion_of(options, example ? &*example : nullptr), seeds};
   ArmReader reader{answer.metric, StudyClock(design)};
   answer.baseline = reader.read(paths_of(0), nullptr);
-  const bool is_relative = design.tolerance.is_percentage && !is_fraction(answer.metric);
-  answer.tolerance = design.tolerance.value * (is_relative ? std::abs(answer.baseline.value) : 1);
+  answer.set_tolerance(design.tolerance, answer.baseline.value);
   std::size_t next = 1;
   for (const StudiedPhase& studied : design.phases) {
     PhaseAnswer& phase = answer.phases.emplace_back(PhaseAnswer{studied.index});
@@ -318,7 +301,7 @@ StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>&
     answer.gradients = reader.read(paths_of(next), &answer.baseline);
     compare_with_ddp(design, answer);
   }
-  if (example) answer.collective = collective_of(design, *example);
+  if (example) answer.collective = collective_of(design.baseline, *example);
   if (check_baseline(design, paths_of(0), seeds, answer.baseline, answer.baseline_problems)) {
     answer.schedule = fastest_schedule(answer, design).schedule;
     answer.other_collectives = other_collectives(answer, design, reader.clock);

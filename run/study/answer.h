@@ -18,7 +18,6 @@
 #include <string>
 #include <vector>
 
-#include "analysis/quantity.h"
 #include "analysis/verdict.h"
 #include "run/study/design.h"
 
@@ -77,10 +76,7 @@ struct OtherCollective {
   double seconds = 0, ddp_seconds = 0;  ///< estimated from the first seed of the arms
 };
 
-struct StudyAnswer {
-  analysis::Quantity metric;
-  bool is_highest_best = true;
-  double tolerance = 0;  ///< in the metric's units
+struct StudyAnswer : Criterion {
   std::vector<std::uint64_t> seeds = {};
   StudyArm baseline = {};
   std::vector<std::string> baseline_problems = {};  ///< sentences
@@ -90,7 +86,6 @@ struct StudyAnswer {
   std::optional<Confirmation> rejected = {};      ///< of a schedule that has failed this test
   std::string collective = {};  ///< the all-reduce that was timed, such as "butterfly" or "server"
   std::vector<OtherCollective> other_collectives = {};
-  std::string samples = {};  ///< the metric's: "test", "validation", "local_test" or ""
   std::optional<StudyArm> gradients = {};  ///< the arm all-reduce-gradients, if the study has it
   std::vector<std::string> notes = {};     ///< on the results, such as mixed numerics
 
@@ -98,9 +93,7 @@ struct StudyAnswer {
   bool is_ddp_usable = false;  ///< it has a complete arm that isn't harmful, and so is the rival
 
   /// Returns how much better an arm is than the one that it was compared with.
-  double gain_of(const StudyArm& arm) const {
-    return is_highest_best ? arm.difference : -arm.difference;
-  }
+  double gain_of(const StudyArm& arm) const { return sign() * arm.difference; }
   /// Returns the arm against which savings are measured: DDP, or the baseline in its place.
   const StudyArm& ddp() const { return is_ddp_usable ? *gradients : baseline; }
   /// Returns the runs of the recommended schedule. Requires one, and its confirmation if it

@@ -9,6 +9,7 @@
 
 #include "base/c_locale.h"
 #include "base/errors.h"
+#include "run/compare/answer_files.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {
@@ -48,19 +49,24 @@ OtherCollective with_collective(const StudyAnswer& answer, const StudyDesign& de
     return seconds;
   };
   TimedSchedule best = fastest_schedule(answer, design, seconds_of);
-  return {kind, collective_of(design, first_run(answer.baseline), kind), std::move(best.schedule),
-          best.seconds, total_of(seconds_of(answer.ddp()))};
+  return {kind, collective_of(design.baseline, first_run(answer.baseline), kind),
+          std::move(best.schedule), best.seconds, total_of(seconds_of(answer.ddp()))};
 }
 
 }  // namespace
 
-const StudyArm* fastest_gossip(const PhaseAnswer& phase) {
+const StudyArm* fastest_gossip(const PhaseAnswer& phase, const PhaseSeconds& seconds_of) {
   const StudyArm* best = nullptr;
   for (const StudyArm& arm : phase.arms)
     if (arm.is_acceptable() && !arm.trails_ddp &&
-        (best == nullptr || arm.simulated_seconds < best->simulated_seconds))
+        (best == nullptr || total_of(seconds_of(arm)) < total_of(seconds_of(*best))))
       best = &arm;
   return best;
+}
+
+bool matches_ddp(const StudyAnswer& answer, const StudyDesign& design) {
+  return !answer.is_ddp_usable || design.ddp_differences.empty() ||
+         answer.gain_of(answer.ddp()) + answer.ddp().margin <= answer.tolerance;
 }
 
 TimedSchedule fastest_without_gossip(const StudyAnswer& answer, const StudyDesign& design,
@@ -68,10 +74,10 @@ TimedSchedule fastest_without_gossip(const StudyAnswer& answer, const StudyDesig
   const double baseline = total_of(seconds_of(answer.baseline));
   if (!answer.is_ddp_usable) return {without_gossip(design, false), baseline};
   const StudyArm& ddp = *answer.gradients;
-  const bool is_as_good =
-      design.ddp_differences.empty() || answer.gain_of(ddp) + ddp.margin <= answer.tolerance;
   const double seconds = total_of(seconds_of(ddp));
-  if (is_as_good && baseline < seconds) return {without_gossip(design, false), baseline};
+  const bool is_open = !answer.is_ddp_better && ddp.verdict != analysis::Verdict::kHelpful;
+  if (matches_ddp(answer, design) ? baseline < seconds : is_open && kAsFast * baseline < seconds)
+    return {without_gossip(design, false), baseline};
   return {without_gossip(design, true), seconds};
 }
 
@@ -90,7 +96,7 @@ TimedSchedule fastest_schedule(const StudyAnswer& answer, const StudyDesign& des
   if (mixes_ddp && !has_optimizer_state(design))
     for (std::size_t k = 0; k < choices.size(); ++k) offer({.index = k, .is_ddp = true}, ddp[k]);
   for (const PhaseAnswer& phase : answer.phases)
-    if (const StudyArm* arm = fastest_gossip(phase))
+    if (const StudyArm* arm = fastest_gossip(phase, seconds_of))
       offer(gossip_as(*arm, phase),
             baseline[phase.index] + (total_of(seconds_of(*arm)) - total_of(baseline)));
 

@@ -25,6 +25,8 @@
 
 namespace consim::run {
 
+inline constexpr double kAsFast = 1.01;  ///< times within this factor count as equal
+
 struct TimedSchedule {
   PhaseSchedule schedule;
   double seconds = 0;
@@ -34,9 +36,14 @@ struct TimedSchedule {
 using PhaseSeconds = std::function<std::vector<double>(const StudyArm&)>;
 
 /// Returns the fastest arm that a schedule may use in this phase, or null.
-const StudyArm* fastest_gossip(const PhaseAnswer& phase);
+const StudyArm* fastest_gossip(const PhaseAnswer& phase,
+                               const PhaseSeconds& seconds_of = &StudyArm::phase_seconds);
 
-/// Returns DDP, or else the baseline if that is faster and was shown to be as good.
+/// Returns whether the baseline is known to be as good as DDP, within the tolerance.
+bool matches_ddp(const StudyAnswer& answer, const StudyDesign& design);
+
+/// Returns the faster of DDP and the baseline, but DDP if that learns better. If the seeds leave
+/// this open, the baseline must be faster by more than kAsFast.
 TimedSchedule fastest_without_gossip(const StudyAnswer& answer, const StudyDesign& design,
                                      const PhaseSeconds& seconds_of = &StudyArm::phase_seconds);
 TimedSchedule fastest_schedule(const StudyAnswer& answer, const StudyDesign& design,

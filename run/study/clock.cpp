@@ -9,8 +9,6 @@
 #include "base/errors.h"
 #include "base/numerics_version.h"
 #include "run/timing/retiming.h"
-#include "sim/cluster/client_speeds.h"
-#include "sim/cluster/network_cost.h"
 
 namespace consim::run {
 namespace {
@@ -69,23 +67,10 @@ void StudyClock::add_notes(std::vector<std::string>& notes) const {
   if (has_retimed_)
     add("Some runs are of another version of consim. Their communication was timed again with this "
         "version's clock; their compute times, their result files and any metric that is a time "
-        "are "
-        "still of that version.");
+        "are still of that version.");
   if (has_kept_)
     add("Some runs are of another version of consim, and can't be timed again, so their times are "
-        "of "
-        "that version and may not be comparable. For times of one version, use a new folder.");
-}
-
-std::string collective_of(const StudyDesign& design, const results::ResultFile& file,
-                          std::optional<sim::AllReduce> collective) {
-  const scenarios::NetworkConfig& network = design.baseline.cluster.network;
-  if (network.server_bandwidth) return "server";
-  if (std::holds_alternative<sim::StoreFabric>(network.fabric)) return "store";
-  // With client sampling, the first round's clients stand for all.
-  const sim::Cluster cluster = in_step(recorded_cluster(design.baseline, file), 0);
-  const sim::AllReduce kind = collective.value_or(network.collective);
-  return std::string(name_of(gradient_cost(cluster, kind, cluster.message_size).kind));
+        "of that version and may not be comparable. For times of one version, use a new folder.");
 }
 
 }  // namespace consim::run

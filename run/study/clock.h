@@ -45,9 +45,4 @@ class StudyClock {
   bool has_retimed_ = false, has_kept_ = false;
 };
 
-/// Returns the name of the algorithm that the all-reduces of this run use, or would use with
-/// another `collective`: one of sim::kAllReduceNames other than "fastest", "server" or "store".
-std::string collective_of(const StudyDesign& design, const results::ResultFile& file,
-                          std::optional<sim::AllReduce> collective = {});
-
 }  // namespace consim::run

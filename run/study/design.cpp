@@ -3,12 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <functional>
 #include <utility>
 
-#include "analysis/quantity.h"
 #include "base/description/document.h"
 #include "base/description/overrides.h"
 #include "base/errors.h"
@@ -23,59 +21,15 @@ namespace {
 using scenarios::AlgorithmConfig;
 using scenarios::Scenario;
 
-[[noreturn]] void reject(const StudyOptions& options, const char* name, std::string what,
-                         std::string allowed) {
-  throw base::InputError(
-      {.key = options.prefix + name, .what = std::move(what), .allowed = std::move(allowed)});
-}
-
 void require_fractions(const StudyOptions& options, const char* name,
                        const std::vector<double>& values) {
   for (const double value : values) {
     if (!(0 < value && value < 1))
-      reject(options, name, fmt::format("found {}", value),
-             "expected numbers above 0 and below 1, such as 0.25");
+      options.reject(name, fmt::format("found {}", value),
+                     "expected numbers above 0 and below 1, such as 0.25");
     if (std::ranges::count(values, value) > 1)
-      reject(options, name, fmt::format("{} appears twice", value), "expected distinct numbers");
+      options.reject(name, fmt::format("{} appears twice", value), "expected distinct numbers");
   }
-}
-
-Tolerance parse_tolerance(const StudyOptions& options) {
-  const std::string& text = options.tolerance;
-  double value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  const std::string_view unit(end, text.data() + text.size());
-  const bool is_percentage = unit == "%" || unit == " %";
-  if (error != std::errc() || !(unit.empty() || is_percentage) || !std::isfinite(value) ||
-      value <= 0)
-    reject(options, "tolerance", fmt::format("found \"{}\"", text),
-           "expected a positive number with a decimal point, such as 0.01, or a percentage, such "
-           "as 0.5%");
-  return {is_percentage ? value / 100 : value, is_percentage};
-}
-
-// Checks what is known before there are results.
-void check_metric(const StudyOptions& options, const Tolerance& tolerance,
-                  const Scenario& scenario) {
-  constexpr double kImplausible = 0.2;  // as a tolerance of accuracy, it was meant as points
-  const bool has_samples = std::holds_alternative<scenarios::NetworkWorkload>(scenario.workload);
-  const std::string usual = has_samples ? "test_accuracy" : "train_loss";
-  const std::string& name = options.metric.empty() ? usual : options.metric;
-  const analysis::Quantity metric = analysis::parse_quantity(name);
-  if (!has_samples && (is_fraction(metric) || metric.column.find("test") != std::string::npos))
-    reject(options, "metric", "a quadratic objective has no " + name, "use train_loss instead");
-  if (!options.goal.empty() && options.goal != "highest" && options.goal != "lowest")
-    reject(options, "goal", fmt::format("found \"{}\"", options.goal),
-           "expected \"highest\" or \"lowest\"");
-  if (options.goal.empty() && better(metric) == analysis::Better::kNeither)
-    reject(options, "goal",
-           fmt::format("is needed, since consim can't tell whether more {} is better", name),
-           "expected \"highest\" or \"lowest\"");
-  if (is_fraction(metric) && !tolerance.is_percentage && tolerance.value >= kImplausible)
-    reject(
-        options, "tolerance",
-        fmt::format("{} would be {:g} points of {}", tolerance.value, 100 * tolerance.value, name),
-        fmt::format("write {}% if you mean points, or name another metric", tolerance.value));
 }
 
 [[noreturn]] void reject_scenario(std::string key, std::string what, std::string allowed) {
@@ -144,8 +98,8 @@ std::optional<base::Problem> obstacle_in(const Scenario& scenario, std::size_t p
 // Returns the scenario's phases, or else new ones.
 std::vector<scenarios::Phase> phases_of(const Scenario& scenario, const StudyOptions& options) {
   if (!scenario.phase.empty() && !options.boundaries.empty())
-    reject(options, "boundaries", "the scenario has its own [[phase]] tables",
-           "remove these tables, or omit the boundaries");
+    options.reject("boundaries", "the scenario has its own [[phase]] tables",
+                   "remove these tables, or omit the boundaries");
   if (!scenario.phase.empty()) return scenario.phase;
   std::vector<double> ends =
       options.boundaries.empty() ? scenario.optimizer.learning_rate.decay_at : options.boundaries;
@@ -159,10 +113,10 @@ std::vector<scenarios::Phase> phases_of(const Scenario& scenario, const StudyOpt
     phases[i].until = ends[i];
     const sim::RunLength length{.steps = steps.value_or(1)};
     if (steps && i > 0 && length.step_at(ends[i]) == length.step_at(ends[i - 1]))
-      reject(options, "boundaries",
-             fmt::format("the phase from {} to {} has none of the run's {} steps", ends[i - 1],
-                         ends[i], *steps),
-             "expected boundaries that are further apart");
+      options.reject("boundaries",
+                     fmt::format("the phase from {} to {} has none of the run's {} steps",
+                                 ends[i - 1], ends[i], *steps),
+                     "expected boundaries that are further apart");
   }
   return phases;
 }
@@ -189,12 +143,13 @@ void select_phases(const Scenario& scenario, StudyDesign& design) {
   const std::size_t count = design.baseline.phase.size();
   for (const std::int64_t phase : wanted)
     if (phase < 0 || std::cmp_greater_equal(phase, count))
-      reject(design.options, "phases", fmt::format("there is no phase {}", phase),
-             count == 1
-                 ? fmt::format(
-                       "expected 0, since the run has one phase; to divide it, pass {}boundaries",
-                       design.options.prefix)
-                 : fmt::format("expected 0 to {}", count - 1));
+      design.options.reject(
+          "phases", fmt::format("there is no phase {}", phase),
+          count == 1
+              ? fmt::format(
+                    "expected 0, since the run has one phase; to divide it, pass {}boundaries",
+                    design.options.prefix)
+              : fmt::format("expected 0 to {}", count - 1));
   const std::vector<SharedTopology> topologies = make_topologies(scenario);
   base::AllProblems obstacles;
   for (std::size_t i = 0; i < count; ++i) {
@@ -294,11 +249,11 @@ void check_ddp_learning_rate(const Scenario& scenario, const StudyOptions& optio
   if (!options.ddp_learning_rate) return;
   const char* name = options.prefix.empty() ? "ddp_learning_rate" : "ddp-learning-rate";
   if (const double rate = *options.ddp_learning_rate; !(rate > 0 && std::isfinite(rate)))
-    reject(options, name, fmt::format("found {}", rate), "expected a positive number");
+    options.reject(name, fmt::format("found {}", rate), "expected a positive number");
   for (const scenarios::Phase& phase : scenario.phase)
     if (phase.optimizer && phase.optimizer->learning_rate)
-      reject(options, name, "wouldn't apply to the phases that have their own learning rate",
-             "give these phases a learning_rate_factor instead");
+      options.reject(name, "wouldn't apply to the phases that have their own learning rate",
+                     "give these phases a learning_rate_factor instead");
 }
 
 std::vector<std::string> ddp_differences(const StudyDesign& design) {
@@ -350,11 +305,10 @@ StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
   require_fractions(options, "fractions", options.fractions);
   std::ranges::sort(options.fractions, std::greater());
   if (options.seeds < 1 || options.seeds > kMaxStudySeeds)
-    reject(options, "seeds", fmt::format("found {}", options.seeds),
-           fmt::format("expected a number of seeds from 1 to {}", kMaxStudySeeds));
+    options.reject("seeds", fmt::format("found {}", options.seeds),
+                   fmt::format("expected a number of seeds from 1 to {}", kMaxStudySeeds));
   check_ddp_learning_rate(scenario, options);
-  StudyDesign design{options, parse_tolerance(options), scenario, {}};
-  check_metric(options, design.tolerance, scenario);
+  StudyDesign design{options, check_criterion(options, scenario), scenario, {}};
   Scenario& baseline = design.baseline;
   baseline.phase = phases_of(scenario, options);
   for (scenarios::Phase& phase : baseline.phase)

@@ -17,7 +17,7 @@
 // DDP averages gradients, clips their mean, and overlaps with the backward pass if the scenario has
 // buckets. With plain SGD and without buckets, the baseline stands for it.
 //
-//   const StudyDesign design = design_study(load_study_subject("ring.toml", {}), {.seeds = 5});
+//   const StudyDesign design = design_study(load_study_subject("ring.toml", {}), options);
 //   load_sweep({.text = sweep_text(design, "b.toml"), .base_text = to_toml(design.baseline), …});
 //
 // Source: kong2021consensus.
@@ -29,6 +29,7 @@
 #include <string>
 #include <vector>
 
+#include "run/compare/criterion.h"
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/examples.h"
 
@@ -39,20 +40,14 @@ inline constexpr std::int64_t kMaxStudySeeds = 500;
 inline constexpr std::uint64_t kFreshSeedOffset = 1000;
 
 /// The question of a study. Each member is the option of the same name.
-struct StudyOptions {
+struct StudyOptions : CriterionOptions {
   std::vector<double> boundaries = {};    ///< ends of the phases, as fractions of the run
   std::vector<std::int64_t> phases = {};  ///< the phases to vary, from 0; empty: all
   std::vector<double> fractions = {0.5, 0.25, 0.125};
-  std::int64_t seeds = 3;   ///< number of seeds, counted up from the scenario's
-  std::string metric = {};  ///< a quantity; empty: the first of analysis::kScores that exists
-  std::string goal = {};    ///< "highest" or "lowest"; empty: as the metric implies
-  /// A number in the metric's units, or a percentage: points of an accuracy, or else a share of the
-  /// baseline's value.
-  std::string tolerance = "1%";
+  std::int64_t seeds = 3;  ///< number of seeds, counted up from the scenario's
   std::optional<double> ddp_learning_rate = {};  ///< the peak; by default, the scenario's
   bool has_local_tests = false;    ///< whether the caller gives each node its own test set
   bool has_own_optimizer = false;  ///< whether the caller replaces the scenario's optimizer
-  std::string prefix = {};         ///< precedes the name of an option in messages, such as "--"
 };
 
 /// The scenario that is studied.
@@ -70,11 +65,6 @@ struct StudiedPhase {
   std::size_t index = 0;
   scenarios::AlgorithmConfig gossip;  ///< without control
   sim::Control control;               ///< has the estimator and the limit on rounds
-};
-
-struct Tolerance {
-  double value = 0;
-  bool is_percentage = false;  ///< `value` is then 0.01 for 1 %
 };
 
 struct StudyDesign {

@@ -16,12 +16,6 @@ namespace {
 using Json = nlohmann::ordered_json;
 using Cells = std::vector<std::string>;
 
-std::string cell(double value, int digits = 3) {
-  if (!std::isfinite(value)) return "-";
-  return std::abs(value) >= 1000 && std::abs(value) < 1e9 ? fmt::format("{:.0f}", value)
-                                                          : fmt::format("{:.{}g}", value, digits);
-}
-
 std::string verdict_text(const StudyArm& arm) {
   std::string verdict(to_string(arm.verdict));
   if (!arm.status.empty()) return fmt::format("{} ({})", verdict, arm.status);
@@ -33,20 +27,16 @@ std::string verdict_text(const StudyArm& arm) {
 
 Cells row_of(const StudyAnswer& answer, std::string label, const StudyArm& arm, bool is_baseline) {
   return {std::move(label),
-          cell(arm.distance),
+          cell_text(arm.distance),
           value_text(answer, arm.value),
-          difference_text(answer, arm),
+          difference_text(answer, arm.difference, arm.margin),
           !is_baseline         ? verdict_text(arm)
           : arm.status.empty() ? "-"
                                : arm.status,
-          cell(arm.train_loss, 4),
-          cell(arm.rounds),
+          cell_text(arm.train_loss, 4),
+          cell_text(arm.rounds),
           std::isfinite(arm.bytes_sent) ? analysis::bytes_text(arm.bytes_sent, 3) : "-",
-          cell(arm.simulated_seconds, 4)};
-}
-
-std::string metric_label(const StudyAnswer& answer) {
-  return metric_name(answer) + (is_fraction(answer.metric) ? " [%]" : "");
+          cell_text(arm.simulated_seconds, 4)};
 }
 
 analysis::Curve curve_of(const PhaseAnswer& phase, double factor) {
@@ -127,27 +117,6 @@ Json other_collectives_json(const StudyAnswer& answer) {
 }
 
 }  // namespace
-
-std::string metric_name(const StudyAnswer& answer) {
-  std::string name = label_of(answer.metric);
-  if (const std::size_t unit = name.find(" [%]"); unit != std::string::npos) name.erase(unit, 4);
-  if (answer.samples == "validation" && name.starts_with("test")) name.replace(0, 4, "validation");
-  return name;
-}
-
-std::string value_text(const StudyAnswer& answer, double value) {
-  if (!is_fraction(answer.metric) || !std::isfinite(value)) return cell(value, 4);
-  return fmt::format("{:.2f}", 100 * value);
-}
-
-std::string difference_text(const StudyAnswer& answer, const StudyArm& arm) {
-  if (!std::isfinite(arm.difference)) return "-";
-  const auto text = [&](double value) {
-    return is_fraction(answer.metric) ? value_text(answer, value) : cell(value, 3);
-  };
-  return (arm.difference < 0 ? "-" : "+") + text(std::abs(arm.difference)) +
-         (std::isfinite(arm.margin) ? " ± " + text(arm.margin) : "");
-}
 
 std::string fraction_text(double fraction) {
   const double inverse = std::round(1 / fraction);

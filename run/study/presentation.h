@@ -33,12 +33,6 @@ std::optional<analysis::Chart> figure_of(const StudyAnswer& answer);
 /// Returns the object that docs/json.md describes.
 std::string json_of(const StudyAnswer& answer, const StudyDesign& design);
 
-/// Returns the metric's name without its unit, such as "validation accuracy".
-std::string metric_name(const StudyAnswer& answer);
-/// Formats a value of the metric; an accuracy is in percent, without the sign.
-std::string value_text(const StudyAnswer& answer, double value);
-/// Formats an arm's difference with its interval: "-1.20 ± 0.45".
-std::string difference_text(const StudyAnswer& answer, const StudyArm& arm);
 /// Returns "1/4" for 0.25, and "0.3" for 0.3.
 std::string fraction_text(double fraction);
 

@@ -5,7 +5,7 @@
 #include <cmath>
 
 #include "analysis/aligned_text.h"
-#include "base/joined.h"
+#include "run/compare/answer_files.h"
 #include "run/study/choice.h"
 #include "run/study/presentation.h"
 #include "scenarios/loading/load.h"
@@ -15,21 +15,14 @@ namespace {
 
 using Texts = std::vector<std::string>;
 
-constexpr double kAsFast = 1.01;
 constexpr double kNotableSaving = 0.1;  // of DDP's time
-
-std::string listed(Texts parts) {
-  if (parts.size() == 1) return parts.front();
-  const std::string last = parts.back();
-  parts.pop_back();
-  return fmt::format("{}{} and {}", base::joined(parts, ", "), parts.size() > 1 ? "," : "", last);
-}
 
 // "is harmful (-4.10 ± 0.80 points)"
 std::string outcome_text(const StudyAnswer& answer, const StudyArm& arm) {
   if (arm.status == "diverged") return "diverges";
   if (!arm.status.empty()) return fmt::format("is {} ({})", to_string(arm.verdict), arm.status);
-  return fmt::format("is {} ({}{})", to_string(arm.verdict), difference_text(answer, arm),
+  return fmt::format("is {} ({}{})", to_string(arm.verdict),
+                     difference_text(answer, arm.difference, arm.margin),
                      is_fraction(answer.metric) ? " points" : "");
 }
 
@@ -37,13 +30,10 @@ std::string baseline_sentence(const StudyAnswer& answer) {
   const bool is_accuracy = is_fraction(answer.metric);
   const auto seeds =
       std::ranges::count_if(answer.baseline.values, [](double one) { return std::isfinite(one); });
-  const std::string tolerance =
-      is_accuracy ? analysis::count_text(fmt::format("{:.3g}", 100 * answer.tolerance), "point")
-                  : fmt::format("{:.3g}", answer.tolerance);
   return fmt::format(
       "With all-reduce, the {} is {}{} ({}); being worse by up to {} counts as harmless.",
       metric_name(answer), value_text(answer, answer.baseline.value), is_accuracy ? " %" : "",
-      analysis::count_text(seeds, "seed"), tolerance);
+      analysis::count_text(seeds, "seed"), tolerance_text(answer));
 }
 
 std::string arm_text(const StudyArm& arm) {
@@ -188,16 +178,6 @@ std::string cost_sentence(const StudyAnswer& answer) {
   return text;
 }
 
-std::string collective_text(sim::AllReduce kind, const std::string& algorithm) {
-  if (algorithm == "server" || algorithm == "store") return "averages through the " + algorithm;
-  const std::string name = algorithm == "nccl"   ? "NCCL's all-reduce"
-                           : algorithm == "gloo" ? "gloo's all-reduce"
-                           : kind == sim::AllReduce::kFastest
-                               ? fmt::format("an ideal {} all-reduce", algorithm)
-                               : fmt::format("the {} all-reduce", algorithm);
-  return kind == sim::AllReduce::kFastest ? name + ", the fastest possible here" : name;
-}
-
 // Returns nothing if the other all-reduce leads to the same schedule and a similar saving.
 std::string other_collective_sentence(const StudyAnswer& answer, const OtherCollective& other) {
   const double ratio = other.seconds / other.ddp_seconds;
@@ -226,9 +206,8 @@ std::string gradients_sentence(const StudyAnswer& answer, const StudyDesign& des
       outcome_text(answer, *answer.gradients));
   if (!answer.is_ddp_better) return text;
   return fmt::format(
-      "{} The consensus distance is 0 in both, so this gap comes from {}. The verdicts below "
-      "measure "
-      "only the effect of the distance, and a harmless arm can therefore be worse than "
+      "{} Both average exactly, so this gap comes from {}. The verdicts below "
+      "measure only the effect of the distance, and a harmless arm can therefore be worse than "
       "DistributedDataParallel.",
       text, listed(design.ddp_differences));
 }
@@ -281,6 +260,8 @@ Texts summary_of(const StudyAnswer& answer, const StudyDesign& design) {
   if (answer.rejected) sentences.push_back(rejection_sentence(answer, *answer.rejected));
   sentences.push_back(schedule_sentence(answer));
   if (answer.confirmation) sentences.push_back(confirmation_sentence(answer, *answer.confirmation));
+  if (answer.schedule == without_gossip(design, false) && !matches_ddp(answer, design))
+    sentences.emplace_back("It wasn't shown to be as good as DDP; more seeds might decide.");
   if (!answer.schedule.empty()) sentences.push_back(cost_sentence(answer));
   if (!answer.collective.empty())
     sentences.push_back(fmt::format(

@@ -2,16 +2,15 @@
 
 #include <fmt/format.h>
 
-#include <fstream>
 #include <nlohmann/json.hpp>
 #include <utility>
 
 #include "analysis/aligned_text.h"
 #include "base/c_locale.h"
-#include "base/description/document.h"
 #include "base/files.h"
 #include "base/printable.h"
 #include "run/batch/shared_folder.h"
+#include "run/compare/answer_files.h"
 #include "run/study/presentation.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/loading/stored.h"
@@ -30,56 +29,6 @@ constexpr std::string_view kMark =
 constexpr std::string_view kFigureMark = "<!-- Written by consim study. -->\n";
 constexpr std::string_view kAnswerMark = "{\n  \"summary\":";
 constexpr std::size_t kMaxFileBytes = std::size_t{1} << 26;
-
-// Another process of the same study may remove the file at any time.
-void require_own(const fs::path& path, std::string_view mark) {
-  std::ifstream file(path);
-  std::string start(mark.size(), '\0');
-  if (!file || (file.read(start.data(), std::ssize(start)) && start == mark)) return;
-  base::refuse_file(path.string(), "wasn't written by a study, which would replace it",
-                    "move it away, or choose another folder");
-}
-
-void remove_file(const fs::path& path) {
-  std::error_code error;
-  fs::remove(path, error);
-  if (error)
-    base::refuse_file(path.string(), "can't be removed: " + error.message(),
-                      "remove it yourself, or choose another folder");
-}
-
-void drop_defaults(description::Table& table, const description::Table& usual) {
-  std::erase_if(table.entries, [&](description::Entry& entry) {
-    const description::Entry* other = usual.find(entry.key);
-    if (other == nullptr) return false;
-    if (print_value(other->value) == print_value(entry.value)) return true;
-    auto* inner = entry.value.get<description::Table>();
-    const auto* usual_inner = other->value.get<description::Table>();
-    if (inner != nullptr && usual_inner != nullptr && inner->section)
-      drop_defaults(*inner, *usual_inner);
-    return false;
-  });
-}
-
-// Returns the scenario with few of its defaults. These can depend on other keys, so a table is
-// shortened only if it still reads back the same.
-std::string short_toml(const scenarios::Scenario& scenario) {
-  const auto table_of = [](const std::string& text) {
-    return *description::parse_document(text, "").get<description::Table>();
-  };
-  const std::string whole = to_toml(scenario);
-  description::Table kept = table_of(whole);
-  for (const description::Entry& usual : table_of(to_toml(scenarios::Scenario{})).entries) {
-    if (usual.value.get<description::Table>() == nullptr) continue;
-    description::Table shorter = kept;
-    drop_defaults(shorter, {.entries = {usual}});
-    base::AllProblems ignored;  // such as a required key
-    ignored.of([&] {
-      if (to_toml(scenarios::parse_scenario(print_document(shorter), {})) == whole) kept = shorter;
-    });
-  }
-  return print_document(kept);
-}
 
 // Earlier versions ran DDP with each node's gradient clipped. Such results stay, beside new ones.
 void avoid_former_ddp(StudyDesign& design, const fs::path& folder) {
@@ -112,13 +61,13 @@ StudyDesign design_for(const StudySubject& subject, const StudyOptions& options)
 Study::Study(const StudySubject& subject, const StudyOptions& options, fs::path folder)
     : file_(subject.file), folder_(std::move(folder)), design_(design_for(subject, options)) {
   for (const char* name : {kSweepFile, kBaseFile, kRecommendedFile}) {
-    require_own(folder_ / name, kMark);
+    require_own(folder_ / name, kMark, "a study");
     if (std::error_code absent; fs::equivalent(folder_ / name, file_, absent))
       base::refuse_file(file_, "would be replaced by this study", "choose another folder");
   }
-  require_own(folder_ / kConfirmationFolder / kSweepFile, kMark);
-  require_own(folder_ / kAnswerFile, kAnswerMark);
-  require_own(folder_ / kFigureFile, kFigureMark);
+  require_own(folder_ / kConfirmationFolder / kSweepFile, kMark, "a study");
+  require_own(folder_ / kAnswerFile, kAnswerMark, "a study");
+  require_own(folder_ / kFigureFile, kFigureMark, "a study");
   avoid_former_ddp(design_, folder_);
   sweep_.file = folder_ / kSweepFile;
   sweep_.directory = folder_;
@@ -143,7 +92,7 @@ bool Study::has_caused(const std::string& note) const {
   const auto has = [&](const char* part) { return note.find(part) != std::string::npos; };
   const bool is_ideal = design_.baseline.cluster.network.collective == sim::AllReduce::kFastest;
   return (answer_ && has("but not part of this sweep")) || has("vary topology.seed") ||
-         has("cluster.network.bucket has no effect") ||
+         has("cluster.network.bucket has no effect") || has("algorithm has no effect, since") ||
          (is_ideal && has("the butterfly all-reduce was checked"));
 }
 

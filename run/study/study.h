@@ -1,7 +1,7 @@
 // Drives a consensus study from its scenario to its answer. `consim study` and Python's
 // consim.study share this code; they differ only in how they execute a sweep.
 //
-//   Study study(load_study_subject(named_text("ring.toml"), {}), {.seeds = 3}, "results");
+//   Study study(load_study_subject(named_text("ring.toml"), {}), options, "results");
 //   do {
 //     Batch batch = plan_batch(load_sweep(study.sweep()), {});
 //     study.write_sweep();

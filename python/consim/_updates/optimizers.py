@@ -108,7 +108,9 @@ class Optimizer:
             self._unscheduled = [{**group, "params": None} for group in groups_of(optimizers)]
             self._first_rates = [group.get("lr") for group in self._unscheduled]
             if recipe.scheduler:
-                context = keyword(recipe.scheduler, 1, value=Context(recipe.params))
+                whole = Context(recipe.params)
+                whole._total_steps = steps
+                context = keyword(recipe.scheduler, 1, value=whole)
                 self._schedule = scheduled(optimizers, functools.partial(recipe.scheduler, **context), steps)
         self._rates = self._schedule.get((0, "lr"), [rate_of(optimizers[0].param_groups[0])] * steps)
         return self._rates

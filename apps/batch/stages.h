@@ -1,0 +1,31 @@
+// Executes a sweep that a study or a comparison has generated, as one stage of its work.
+//
+//   const int code = execute_stage({study.sweep(), located, is_noise}, {.jobs = 2}, notes);
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "apps/batch/jobs.h"
+#include "run/batch/tuned_batch.h"
+#include "run/compare/criterion.h"
+
+namespace consim::apps {
+
+struct Stage {
+  const scenarios::SweepRequest& sweep;
+  /// Attributes the problems of the generated texts to the user's scenario.
+  std::function<base::InputError(const base::InputError&)> located;
+  std::function<bool(const std::string& note)> is_noise;
+  bool is_quiet = false;                      ///< neither complete runs nor their notes get a line
+  std::function<void()> before_runs = [] {};  ///< is called once the sweep fits its folder
+};
+
+run::TunedBatch plan_stage(const Stage& stage, const JobOptions& work, NotePrinter& notes);
+/// Returns the exit code. Every process waits for all runs, since the next stage follows from them.
+int execute_stage(const Stage& stage, const JobOptions& work, NotePrinter& notes);
+
+/// Adds --metric, --goal and --tolerance.
+void add_criterion_options(CLI::App& app, run::CriterionOptions& options);
+
+}  // namespace consim::apps

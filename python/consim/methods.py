@@ -1,0 +1,209 @@
+"""Finds the method that reaches the accuracy soonest on a cluster.
+
+answer = consim.compare(scenario, model=Net, loss=F.cross_entropy, train=train, test=test, output_dir="methods")
+print(answer)
+"""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import json
+import os
+import pathlib
+import re
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, Any
+
+from consim import _engine, runs, studies, sweeps
+from consim._output import metric_names
+from consim._resume import rule_state
+from consim._torch import signals
+from consim.context import Params, keyword
+
+if TYPE_CHECKING:
+    import pandas
+
+_NOT_FOR_COMPARISONS = {
+    "axes": 'a comparison chooses its own seeds, lengths and rates; to vary another key, give an arm "axes"',
+    "tune": "a comparison tunes the learning rate itself; rates= sets its grid",
+    "program": "a script sets its own length and learning rate; pass model= instead",
+    "rule": 'it would replace the algorithm of every method; pass arms={"mine": {"rule": MyRule}} instead',
+}
+_NUMBERS = ("learning_rate", "value", "difference", "low", "high", "seconds", "least_seconds", "speedup", "bytes_sent")
+
+
+class Comparison:
+    """The answer of `consim.compare`. It prints like `consim compare`, and a notebook also shows its figure.
+
+    docs/compare.md explains the answer, and docs/json.md the columns.
+
+    Attributes:
+        summary: The answer in a few sentences.
+        caveats: Sentences that limit the answer, such as that a learning rate is at the edge of its grid.
+        winner: The name of the best method, or None if several tie.
+        table: A row for each method, from the best to the worst, with its tuned rate, length, metric, time, speedup
+            and traffic.
+        latex: That table for a paper. It needs the package booktabs.
+        figure: The path of the figure in SVG.
+        recommended: The path of the scenario of the table's first row. Run it with the same `model` and data, and with
+            that method's own code, which a file can't hold.
+        seconds: The simulated time of that scenario, including its final average.
+        full_runs: How much training the answer rests on, in runs of the scenario's length.
+    """
+
+    def __init__(self, text: str, found: Mapping[str, Any], folder: pathlib.Path) -> None:
+        import pandas
+
+        self._text = text
+        self.summary: list[str] = found["summary"]
+        self.caveats: list[str] = found["caveats"]
+        self.winner: str | None = found["winner"]
+        types = {**dict.fromkeys(_NUMBERS, "float64"), "steps": "Int64"}
+        self.table: pandas.DataFrame = pandas.DataFrame(found["methods"]).astype(types).set_index("name")
+        self.latex: str = (folder / "comparison.tex").read_text(encoding="utf-8")
+        self.figure: pathlib.Path = folder / "comparison.svg"
+        self.recommended: pathlib.Path = folder / "recommended.toml"
+        self.seconds: float = found["seconds"]
+        self.full_runs: float = found["full_runs"]
+
+    def __repr__(self) -> str:
+        return self._text.rstrip("\n")
+
+    def _repr_html_(self) -> str:
+        return studies.as_html(self._text, self.figure)
+
+
+def compare(
+    scenario: runs.Scenario,
+    *,
+    output_dir: str | os.PathLike[str],
+    arms: Mapping[str, Mapping[str, Any]] | None = None,
+    baseline: str = "ddp",
+    time: str | None = None,
+    traffic: str | None = None,
+    lengths: Iterable[float] = (),
+    rates: Iterable[float] = (),
+    seeds: int = 3,
+    metric: str | None = None,
+    goal: str | None = None,
+    tolerance: float | str = "1%",
+    complete: bool = False,
+    defaults: bool = False,
+    **arguments: Any,
+) -> Comparison:
+    """Tunes a baseline, and finds each method's shortest run that is as accurate, and the fastest of these.
+
+    Call it again to resume it, or to add methods or seeds. With another cluster, it reuses the folder's trainings.
+
+    Args:
+        scenario: A scenario as for `consim.run`. Without `arms`, it may be a sweep file whose arms are the methods.
+        output_dir: The folder for the results, the figure, the table and `recommended.toml`.
+        arms: The methods by name, as for `consim.sweep`. Each may have its own "rule", "optimizer" or "step". The
+            default is a short list of built-in methods.
+        baseline: The method that sets the target. Unless an arm has that name, "ddp" is DistributedDataParallel.
+        time: A budget of simulated time, such as "90 s". Each method then gets the steps that fit, and the most
+            accurate one wins.
+        traffic: Likewise, a budget for the traffic of all nodes, such as "20 GB".
+        lengths: The lengths to try, as multiples of the scenario's. The default has eight, from 0.6 to 4.
+        rates: The peak learning rates to try. The default is the scenario's, times the powers of two from 1/64 to 64.
+        seeds: The number of seeds of the search. Twice as many fresh ones confirm its findings.
+        metric: The quantity to compare, as for `consim.study`.
+        goal: "highest" or "lowest", whichever is best. A custom metric needs it.
+        tolerance: By how much a method may be worse than the baseline, as for `consim.study`.
+        complete: Also find the shortest runs of the methods that can't win, for a full table.
+        defaults: Add the built-in methods to `arms`.
+        **arguments: The arguments of `consim.sweep`, such as `model`, `loss`, `train`, `test`, `set` and `executor`,
+            except for `axes`, `tune`, `rule` and `program`. A function for `optimizer` needs a parameter `lr`, and one
+            for `scheduler` must fit its schedule to `context.total_steps`.
+
+    Returns:
+        The winner, the table and the figure.
+
+    Raises:
+        InputError: An option or a method is invalid, a run has failed, the baseline doesn't train, or the folder has
+            results of other settings.
+
+    Example:
+        >>> arms = {"gossip": {"algorithm": {"kind": "dsgd"}}}
+        >>> answer = consim.compare("quadratic-ring", arms=arms, lengths=[1], rates=[0.1], output_dir="methods")
+        >>> sorted(answer.table.index)
+        ['ddp', 'gossip']
+    """
+    for name, cause in _NOT_FOR_COMPARISONS.items():
+        if arguments.get(name) is not None:
+            raise _engine.InputError(f"{name}: {cause}")
+    bound = inspect.signature(sweeps.sweep).bind(scenario, output_dir=output_dir, **arguments)
+    bound.apply_defaults()
+    given = dict(bound.arguments)
+    names = list(given["metrics"].keys()) if hasattr(given["metrics"], "keys") else []
+    options = _engine.ComparisonOptions()
+    studies.set_options(
+        options,
+        ("baseline", baseline, "the name of a method"),
+        ("time", "" if time is None else time, 'a duration such as "90 s"'),
+        ("traffic", "" if traffic is None else traffic, 'a size such as "20 GB"'),
+        ("lengths", studies.listed(lengths), "a list of numbers, such as [0.5, 1, 2]"),
+        ("rates", studies.listed(rates), "a list of numbers, such as [0.1, 0.2, 0.4]"),
+        ("seeds", seeds, "the number of seeds"),
+        ("metric", metric_names.as_quantity(metric, names) if isinstance(metric, str) else metric or "", "a name"),
+        ("goal", goal or "", '"highest" or "lowest"'),
+        ("tolerance", str(tolerance), "a number"),
+        ("complete", complete, "True or False"),
+        ("defaults", defaults, "True or False"),
+    )
+    tables, codes = (None, {}) if arms is None else sweeps._arms(arms, given)
+    for code in ({}, *codes.values()):
+        _require_adjustable({**given, **code}, options)
+    folder = pathlib.Path(output_dir).absolute()
+    code_of = functools.partial(_code_of, codes, codes.get(baseline, {}).get("optimizer", given["optimizer"]), given)
+    execute = functools.partial(_execute, given, codes, sweeps.Warner(_engine.is_caused_by_trials))
+    text, found = _engine.compare(_methods(given, tables, codes), options, str(folder), code_of, execute)
+    return Comparison(text, json.loads(found), folder)
+
+
+def _require_adjustable(code: Mapping[str, Any], options: _engine.ComparisonOptions) -> None:
+    """Rejects an optimizer whose rate, or a scheduler whose length, wouldn't follow the comparison's."""
+    if callable(code["optimizer"]):
+        studies.require_rate(code["optimizer"], "a comparison tunes the learning rate")
+    has_one_length = options.lengths == [1] and not options.time and not options.traffic
+    if callable(code["scheduler"]) and not keyword(code["scheduler"], 1) and not has_one_length:
+        raise _engine.InputError(
+            "scheduler: a comparison stretches the schedule to each length, so it needs to know that; write "
+            "lambda optimizer, context: CosineAnnealingLR(optimizer, T_max=context.total_steps)"
+        )
+
+
+def _methods(given: Mapping[str, Any], tables: Any, codes: Mapping[str, Mapping[str, Any]]) -> _engine.GivenMethods:
+    scenario = given["scenario"]
+    source = sweeps._source(scenario, {} if isinstance(scenario, Mapping) else None, None, tables)
+    keys = {**runs.settings(None, given["params"]), **sweeps._changes(given["set"] or {}, given["model"])}
+    ruled = [name for name, code in codes.items() if code.get("rule") is not None]
+    try:
+        texts = source["file"], source["text"], source["base_text"]
+        return _engine.given_methods(*texts, keys, given["model"] is not None, ruled)
+    except _engine.InputError as error:
+        raise _engine.InputError(sweeps._in_terms_of_arguments(str(error), source)) from None
+
+
+def _code_of(
+    codes: Mapping[str, Mapping[str, Any]], usual: Any, given: Mapping[str, Any], arm: str, params: dict[str, Any]
+) -> tuple[Any, bool]:
+    """Returns the instances of an arm's rule or None, and whether its optimizer isn't the `usual` one."""
+    code = {**given, **codes.get(arm, {})}
+    rule = runs.instance_of(code["rule"], Params(params))
+    return rule and rule_state.Instances(rule), code["optimizer"] is not usual
+
+
+def _execute(given: Mapping[str, Any], codes: Mapping[str, Any], warn: sweeps.Warner, method: str, *sweep: Any) -> None:
+    """Executes a sweep of the trials of one method."""
+    is_timing, arms, file, text, base_text = sweep
+    code = dict.fromkeys(arms, codes.get(method.partition(",")[0], {}))
+    stage = {**given, "output_dir": pathlib.Path(file).parent, "set": None, "params": None, "arm_code": code}
+    heard = sweeps.Warner(lambda _: True) if is_timing else warn
+    try:
+        with signals.deferred():
+            sweeps.execute(stage, {"file": file, "text": text, "base_text": base_text}, heard)
+    except _engine.InputError as error:
+        generated = re.escape(file.removesuffix("s.toml")) + r"s?\.toml(:\d+){0,2}: "
+        raise _engine.InputError(re.sub(generated, f"{method}: ", str(error))) from None

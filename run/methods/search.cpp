@@ -1,0 +1,361 @@
+#include "run/methods/search.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <numeric>
+#include <ranges>
+#include <tuple>
+#include <utility>
+
+#include "analysis/training_faults.h"
+#include "analysis/verdict.h"
+#include "base/errors.h"
+
+namespace consim::run {
+namespace {
+
+using Numbers = std::vector<double>;
+
+constexpr std::int64_t kMaxBudgetLength = 100;  // times the scenario's
+
+double mean_of_seeds(const Numbers& values) {
+  return std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size());
+}
+
+double deviation_of_seeds(const Numbers& values) {
+  double squares = 0;
+  for (const double value : values) squares += std::pow(value - mean_of_seeds(values), 2);
+  return std::sqrt(squares / static_cast<double>(values.size() - 1));
+}
+
+Numbers gains_over(const Numbers& reference, Numbers values, double sign = 1) {
+  for (std::size_t s = 0; s < values.size(); ++s) values[s] = sign * (values[s] - reference[s]);
+  return values;
+}
+
+struct TunedRate {
+  double rate = 0;
+  Numbers scores;  ///< with the first seed, or with all
+  bool is_at_edge = false;
+};
+
+class MethodSearch {
+ public:
+  MethodSearch(const ComparisonDesign& design, ComparisonTrials& trials)
+      : design_(design), trials_(trials), baseline_(design.methods.front()) {}
+
+  ComparisonAnswer answer() && {
+    std::vector<Method> others(design_.methods.begin() + 1, design_.methods.end());
+    if (design_.options.defaults)
+      for (Method& method :
+           default_methods(design_, trials_.length(), trials_.communication_ratio(), answer_.notes))
+        others.push_back(std::move(method));
+    if (design_.has_budget())
+      compare_on_budget(others);
+    else
+      race_to_target(std::move(others));
+    return std::move(answer_);
+  }
+
+ private:
+  // ---- Tuning
+
+  std::size_t first_rate(const Method& method, const Numbers& rates) const {
+    const scenarios::OptimizerConfig &own = method.scenario.optimizer,
+                                     &usual = baseline_.scenario.optimizer;
+    const bool is_alike = !method.has_own_optimizer && own.rule.index() == usual.rule.index() &&
+                          own.learning_rate.peak == usual.learning_rate.peak;
+    const double start = is_alike && reference_.rate > 0 ? reference_.rate : own.learning_rate.peak;
+    const auto distance = [&](double rate) { return std::abs(std::log(rate / start)); };
+    return static_cast<std::size_t>(std::ranges::min_element(rates, {}, distance) - rates.begin());
+  }
+
+  // While all runs diverge, the lowest rate counts as the best.
+  TunedRate climb(const Method& method, std::int64_t steps) {
+    const Numbers rates = design_.rates_of(method);
+    std::size_t best = first_rate(method, rates);
+    std::size_t low = best > 0 ? best - 1 : 0, high = std::min(best + 1, rates.size() - 1);
+    while (true) {
+      const Numbers tried(rates.begin() + static_cast<std::ptrdiff_t>(low),
+                          rates.begin() + static_cast<std::ptrdiff_t>(high) + 1);
+      const Numbers scores = trials_.scores(method, steps, tried, {design_.base.seed});
+      const auto top = std::ranges::max_element(scores);
+      if (*top > scores[best - low] || std::isinf(*top))
+        best = low + static_cast<std::size_t>(top - scores.begin());
+      const bool falls = best == low && low > 0, rises = best == high && high + 1 < rates.size();
+      if (!falls && !rises)
+        return {rates[best], {*top}, rates.size() > 1 && (best == 0 || best + 1 == rates.size())};
+      low -= falls ? 1 : 0;
+      high += rises ? 1 : 0;
+    }
+  }
+
+  // The best rate of one seed may be unstable with another. It then gives way to the next lower
+  // one.
+  TunedRate with_all_seeds(const Method& method, std::int64_t steps, TunedRate tuned) {
+    const Numbers rates = design_.rates_of(method);
+    if (std::isinf(tuned.scores.front())) return tuned;
+    for (auto rate = std::ranges::find(rates, tuned.rate);; --rate) {
+      tuned.scores = trials_.scores(method, steps, {*rate}, design_.search_seeds());
+      if (std::isfinite(mean_of_seeds(tuned.scores)) || rate == rates.begin()) return tuned;
+      tuned.rate = *(rate - 1);
+      tuned.is_at_edge = rate - 1 == rates.begin();
+    }
+  }
+
+  // ---- Fresh seeds
+
+  // Returns whether they show that the method is no worse than the reference, within the tolerance.
+  bool test(MethodAnswer& row, std::int64_t steps, const TunedRate& tuned) {
+    row.measured = trials_.measure(row.method, steps, tuned.rate);
+    row.is_rate_at_edge = tuned.is_at_edge;
+    row.value = mean_of_seeds(row.measured->values);
+    ++row.attempts;
+    if (!std::isfinite(row.value)) return false;
+    const analysis::Effect effect = analysis::paired_effects(
+        {gains_over(answer_.reference.measured->values, row.measured->values, answer_.sign())})[0];
+    row.difference = answer_.sign() * effect.mean;
+    row.margin = effect.margin;
+    return effect.mean - effect.margin >= -answer_.tolerance;
+  }
+
+  void set_reference(std::int64_t steps) {
+    const auto require = [&](bool holds, const std::string& fault) {
+      if (!holds)
+        throw base::InputError(
+            {.file = design_.file,
+             .what = fmt::format("the baseline {} {}, so there is nothing to compare with",
+                                 baseline_.name, fault),
+             .allowed = "check the data and the learning rate, or add a warm-up"});
+    };
+    reference_ = with_all_seeds(baseline_, steps, climb(baseline_, steps));
+    require(std::isfinite(mean_of_seeds(reference_.scores)),
+            "diverges at all rates that were tried");
+    const results::ResultFile first = trials_.search_result(baseline_, steps, reference_.rate);
+    require(!analysis::stays_at_chance(first), "stays at chance accuracy");
+    static_cast<Criterion&>(answer_) = trials_.criterion();
+    MethodAnswer& row = answer_.reference = {baseline_};
+    row.measured = trials_.measure(baseline_, steps, reference_.rate);
+    const double value = mean_of_seeds(row.measured->values);
+    require(std::isfinite(value),
+            fmt::format("diverges with a fresh seed at its tuned rate of {}", reference_.rate));
+    answer_.set_tolerance(design_.tolerance, value);
+    test(row, steps, reference_);
+  }
+
+  // ---- The shortest run that reaches the target
+
+  // With one seed, a score this far below the target may still be bad luck.
+  double near_miss() const {
+    const double slack = std::max(answer_.tolerance, 2 * deviation_of_seeds(reference_.scores));
+    return reference_.scores.front() - answer_.tolerance - slack;
+  }
+
+  std::optional<TunedRate> passes(const Method& method, std::int64_t steps) {
+    if (&method == &baseline_ && steps == trials_.length().steps) return reference_;
+    TunedRate tuned = climb(method, steps);
+    if (tuned.scores.front() < near_miss()) return std::nullopt;
+    tuned = with_all_seeds(method, steps, tuned);
+    const Numbers gains = gains_over(reference_.scores, tuned.scores);
+    const double error = deviation_of_seeds(gains) / std::sqrt(static_cast<double>(gains.size()));
+    if (mean_of_seeds(gains) - error >= -answer_.tolerance) return tuned;
+    return std::nullopt;
+  }
+
+  // Tries a longer run than the one for which `rate` is best, with that rate and then lower ones.
+  bool is_hopeless(const Method& method, std::int64_t steps, double rate) {
+    double best = -INFINITY;
+    for (const double next : design_.rates_of(method) | std::views::reverse) {
+      if (next > rate) continue;
+      const double score = trials_.scores(method, steps, {next}, {design_.base.seed}).front();
+      if (score >= near_miss()) return false;
+      if (score < best) break;
+      best = score;
+    }
+    return true;
+  }
+
+  // Returns the index of the first length that may pass, or the number of lengths. Before it walks
+  // up, a run of the greatest length shows whether that is worthwhile.
+  std::size_t first_hope(const Method& method, const std::vector<std::int64_t>& lengths) {
+    if (lengths.empty()) return 0;
+    const auto given = std::ranges::upper_bound(lengths, trials_.length().steps) - lengths.begin();
+    std::size_t first = static_cast<std::size_t>(given) - 1;
+    if (passes(method, lengths[first])) {
+      while (first > 0 && passes(method, lengths[first - 1])) --first;
+      return first;
+    }
+    if (first + 2 >= lengths.size()) return first + 1;
+    const double rate = climb(method, lengths[first]).rate;
+    return is_hopeless(method, lengths.back(), rate) ? lengths.size() : first + 1;
+  }
+
+  MethodAnswer shortest_run(const Method& method, double most_seconds) {
+    std::vector<std::int64_t> lengths = all_lengths();
+    const std::vector<RunCost> costs = trials_.costs(method, lengths);
+    const auto slow =
+        std::ranges::find_if(costs, [&](const RunCost& one) { return one.seconds > most_seconds; });
+    lengths.resize(static_cast<std::size_t>(slow - costs.begin()));
+    MethodAnswer row{method};
+    for (std::size_t i = first_hope(method, lengths); i < lengths.size(); ++i)
+      if (const auto tuned = passes(method, lengths[i]); tuned && test(row, lengths[i], *tuned)) {
+        row.is_shortest_length = i == 0 && costs.size() > 1;
+        return row;
+      }
+    if (slow == costs.end())
+      return {.method = method, .status = MethodStatus::kMissed, .attempts = row.attempts};
+    return {.method = method,
+            .status = MethodStatus::kRuledOut,
+            .least_seconds = slow->seconds,
+            .attempts = row.attempts};
+  }
+
+  std::vector<std::int64_t> all_lengths() const {
+    std::vector<std::int64_t> lengths;
+    for (const double factor : design_.options.lengths) {
+      const std::int64_t steps = std::llround(factor * static_cast<double>(trials_.length().steps));
+      if (steps > 0 && (lengths.empty() || steps > lengths.back())) lengths.push_back(steps);
+    }
+    return lengths;
+  }
+
+  void race_to_target(std::vector<Method> others) {
+    std::map<std::string, double> pace;  // timing comes first, since it finds invalid methods soon
+    for (const Method& method : others)
+      pace[method.name] = trials_.costs(method, all_lengths()).back().seconds;
+    std::ranges::stable_sort(others, {}, [&](const Method& method) { return pace[method.name]; });
+    set_reference(trials_.length().steps);
+    std::vector<MethodAnswer>& rows = answer_.methods = {shortest_run(baseline_, INFINITY)};
+    const auto seconds = [](const MethodAnswer& row) {
+      return row.measured ? row.measured->cost.seconds : INFINITY;
+    };
+    const auto tie_limit = [&] {
+      return kTieFactor * seconds(*std::ranges::min_element(rows, {}, seconds));
+    };
+    for (const Method& method : others)
+      rows.push_back(shortest_run(method, design_.options.complete ? INFINITY : tie_limit()));
+    std::ranges::stable_sort(rows, {}, [&](const MethodAnswer& row) {
+      return std::tuple(seconds(row), row.status, std::fmax(row.least_seconds, 0));
+    });
+    award([&](const MethodAnswer& row) { return seconds(row) <= tie_limit(); });
+  }
+
+  void award(const auto& is_first) {
+    const bool is_tie = std::ranges::count_if(answer_.methods, is_first) > 1;
+    for (MethodAnswer& row : answer_.methods)
+      if (is_first(row)) row.status = is_tie ? MethodStatus::kTie : MethodStatus::kWinner;
+  }
+
+  // ---- The best run on a budget
+
+  // Returns the share of the budget that a run takes. Only all-reduce surely ends with one model.
+  double budget_share(const Method& method, std::int64_t steps) {
+    const RunCost own = trials_.costs(method, {steps}, /*may_train=*/true).front();
+    const sim::RuleConfig& last =
+        algorithm_of(method.scenario, phases_run(method.scenario) - 1).rule;
+    const RunCost more =
+        std::holds_alternative<sim::Centralized::Config>(last) ? RunCost{} : trials_.average();
+    return design_.time ? (own.seconds + more.seconds) / base::seconds(*design_.time)
+                        : (own.bytes + more.bytes) / static_cast<double>(design_.traffic->count);
+  }
+
+  // Returns the most steps that fit, to within 0.5 %, or 0. It scales the length by the budget's
+  // share while that halves the bracket, and otherwise bisects.
+  std::int64_t steps_that_fit(const Method& method) {
+    const std::int64_t most = kMaxBudgetLength * trials_.length().steps;
+    const auto least = static_cast<std::int64_t>(4 * method.scenario.phase.size() + 1);
+    std::int64_t fits = least - 1, exceeds = most + 1,
+                 steps = std::max(least, trials_.length().steps);
+    for (int round = 0; exceeds - fits > std::max<std::int64_t>(1, fits / 200); ++round) {
+      const double share = budget_share(method, steps);
+      (share <= 1 ? fits : exceeds) = steps;
+      const double scaled = static_cast<double>(steps) / share * (share <= 1 ? 1.002 : 0.998);
+      const double guess = round < 4 || exceeds > most
+                               ? std::min(scaled + (share <= 1 ? round : 0), 1e15)
+                               : static_cast<double>(fits + exceeds) / 2;
+      steps = std::max(fits + 1, std::min<std::int64_t>(std::llround(guess), exceeds - 1));
+    }
+    if (exceeds > most)
+      design_.options.reject(design_.time ? "time" : "traffic",
+                             fmt::format("gives {} over {} times the scenario's length",
+                                         method.name, kMaxBudgetLength),
+                             "expected a smaller budget, or a longer scenario if you mean it");
+    return fits < least ? 0 : fits;
+  }
+
+  void compare_on_budget(const std::vector<Method>& others) {
+    std::vector<std::pair<const Method*, std::int64_t>> lengths = {
+        {&baseline_, steps_that_fit(baseline_)}};
+    if (lengths.front().second == 0)
+      design_.options.reject(design_.time ? "time" : "traffic",
+                             "is too small for any run of the baseline " + baseline_.name,
+                             "expected a larger budget, or another baseline");
+    for (const Method& method : others) lengths.emplace_back(&method, steps_that_fit(method));
+    set_reference(lengths.front().second);
+    std::map<std::string, double> score;
+    for (const auto& [method, steps] : lengths) {
+      MethodAnswer& row = answer_.methods.emplace_back(MethodAnswer{*method});
+      const TunedRate tuned = steps == 0 ? TunedRate{0, {-INFINITY}}
+                              : method == &baseline_
+                                  ? reference_
+                                  : with_all_seeds(*method, steps, climb(*method, steps));
+      if (std::isfinite(mean_of_seeds(tuned.scores))) test(row, steps, tuned);
+      if (!std::isfinite(row.value))
+        row = {*method, steps == 0 ? MethodStatus::kTooCostly : MethodStatus::kDiverged};
+      score[method->name] = row.measured ? mean_of_seeds(tuned.scores) : -INFINITY;
+    }
+    award_by_accuracy(*std::ranges::max_element(
+        answer_.methods, {}, [&](const MethodAnswer& row) { return score[row.method.name]; }));
+  }
+
+  // A method is behind if it is harmful against the leader, or against one that has proved better.
+  void award_by_accuracy(const MethodAnswer leader) {
+    std::vector<MethodAnswer>& rows = answer_.methods;
+    const auto merit = [&](const MethodAnswer& row) {
+      return row.measured ? answer_.sign() * row.value : -INFINITY;
+    };
+    std::ranges::stable_sort(rows, std::greater(), merit);
+    const auto loses_to = [&](const MethodAnswer& row, const MethodAnswer& other) {
+      const auto effects = analysis::paired_effects(
+          {gains_over(other.measured->values, row.measured->values, answer_.sign())});
+      return verdict_of(effects.front(), answer_.tolerance) == analysis::Verdict::kHarmful;
+    };
+    award([&](const MethodAnswer& row) {
+      return row.measured && !loses_to(row, leader) && !loses_to(row, rows.front());
+    });
+  }
+
+  const ComparisonDesign& design_;
+  ComparisonTrials& trials_;
+  const Method& baseline_;
+  TunedRate reference_;
+  ComparisonAnswer answer_;
+};
+
+}  // namespace
+
+const MethodAnswer& ComparisonAnswer::baseline() const {
+  return *std::ranges::find(methods, reference.method.name,
+                            [](const MethodAnswer& row) { return row.method.name; });
+}
+
+SearchEffort usual_effort(const ComparisonDesign& design) {
+  const std::size_t methods =
+      design.methods.size() + (design.options.defaults ? kMaxDefaultMethods : 0);
+  const auto rates =
+      static_cast<double>(std::min<std::size_t>(3, design.rates_of(design.methods.front()).size()));
+  const Numbers& lengths = design.options.lengths;
+  const auto given = std::ranges::find(lengths, 1.0);
+  const double shorter = design.has_budget() || given == lengths.begin() ? 0 : *(given - 1);
+  const double least = rates * (1 + shorter) + static_cast<double>(3 * design.options.seeds - 1);
+  return {methods, least, least * static_cast<double>(methods)};
+}
+
+ComparisonAnswer search_methods(const ComparisonDesign& design, ComparisonTrials& trials) {
+  return MethodSearch(design, trials).answer();
+}
+
+}  // namespace consim::run

@@ -1,0 +1,322 @@
+#include "run/methods/trials.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <utility>
+#include <variant>
+
+#include "base/description/document.h"
+#include "base/errors.h"
+#include "base/hash.h"
+#include "base/joined.h"
+#include "run/compare/answer_files.h"
+#include "run/result_header.h"
+#include "run/timing/retiming.h"
+#include "scenarios/loading/load.h"
+#include "scenarios/schema/sweep_schema.h"
+#include "sim/cluster/client_speeds.h"
+#include "sim/cluster/network_cost.h"
+
+namespace consim::run {
+namespace {
+
+namespace fs = std::filesystem;
+using results::ResultFile;
+using scenarios::Scenario;
+
+constexpr std::int64_t kCurvePoints = 10;
+constexpr std::int64_t kMaxValidationSamples = 5000;
+
+std::string short_hash(const std::string& text) {
+  base::Hash64 hash;
+  hash.add_bytes(text.data(), text.size());
+  return fmt::format("{:08x}", hash.value() >> 32);
+}
+
+// The name of a point with axes isn't one for an arm, and it may be too long.
+std::string file_prefix(const std::string& name) {
+  constexpr std::size_t kLongest = 28;
+  if (name.size() <= kLongest && scenarios::is_arm_name(name)) return name;
+  return scenarios::value_label({name, {}}).substr(0, kLongest - 9) + "-" + short_hash(name);
+}
+
+// Returns the lines of an arm that turn the base into this scenario.
+std::string changes_to(const description::Value& base, const Scenario& scenario) {
+  description::Value own = description::parse_document(short_toml(scenario), "");
+  std::string text;
+  for (const description::Entry& entry : own.get<description::Table>()->entries) {
+    const description::Value* usual = find_value(base, entry.key);
+    if (entry.key == "name" ||
+        (entry.key != "seed" && (!usual || print_value(*usual) != print_value(entry.value))))
+      text += fmt::format("set.{} = {}\n", entry.key, print_value(entry.value));
+  }
+  if (scenario.phase.empty() && find_value(base, "phase")) text += "set.phase = []\n";
+  return text;
+}
+
+// Keeps what a synchronous training depends on.
+scenarios::ClusterConfig any_cluster(const scenarios::ClusterConfig& real) {
+  scenarios::ClusterConfig cluster;
+  cluster.attackers = real.attackers;
+  cluster.clients = real.clients;
+  cluster.client_state = real.client_state;
+  cluster.participants = real.participants;
+  cluster.network.collective = sim::AllReduce::kFastest;
+  return cluster;
+}
+
+ResultFile read_trial(const fs::path& path) {
+  const auto refuse = [&](const std::string& what) {
+    base::refuse_file(
+        path.string(), what + ", so the methods can't be compared",
+        "remove the cause or the method, and repeat the call with the option to retry failed runs");
+  };
+  if (!fs::exists(path)) refuse("this run couldn't start");
+  ResultFile file = results::read_result(path, results::Contents::kWithoutEvents);
+  const std::string outcome = analysis::outcome_of(file.summary), &reason = file.summary.reason;
+  if (outcome != "diverged" && !(outcome.empty() && reason.empty()))
+    refuse(fmt::format("this run has ended early ({})", reason.empty() ? outcome : reason));
+  return file;
+}
+
+RunCost cost_of(const ResultFile& file) {
+  const analysis::Quantity bytes = analysis::parse_quantity("phases/bytes_sent:sum");
+  return {file.summary.totals.simulated_seconds, quantity_of(file, bytes).value_or(results::kNone)};
+}
+
+RunCost average_cost(const Scenario& scenario, const ResultFile& file) {
+  const sim::Cluster cluster = recorded_cluster(scenario, file), first = in_step(cluster, 0);
+  const std::int64_t nanoseconds = average_nanoseconds(cluster);
+  if (nanoseconds < 0)
+    throw base::InputError(base::Problem{
+        .key = "cluster.network",
+        .what = "an exact average can't be timed on it, but all methods end with one"});
+  const sim::CollectiveCost cost =
+      first.server_bandwidth ? server_cost(first, first.message_size)
+                             : all_reduce_cost(first, first.all_reduce, first.message_size);
+  RunCost average{static_cast<double>(nanoseconds) / 1e9};
+  for (base::NodeId node = 0; node < first.nodes; ++node)
+    average.bytes += static_cast<double>(cost.with_copies(cost.bytes_of(node)).count);
+  return average;
+}
+
+bool ends_apart(const ResultFile& training) {
+  return quantity_of(training, analysis::parse_quantity(analysis::kTimeWithAverage)) >
+         quantity_of(training, analysis::parse_quantity("evaluations/simulated_time"));
+}
+
+// Adds one seed's share of the curve, without the untrained model. `timing` may be the training.
+void add_to_curve(Measured& measured, const analysis::Course& course, const ResultFile& timing,
+                  double last_seconds, double share) {
+  const std::size_t first = !course.steps.empty() && course.steps.front() == 0 ? 1 : 0;
+  const std::size_t points = course.steps.size() - first;
+  measured.curve_seconds.resize(points);
+  measured.curve_values.resize(points);
+  for (std::size_t i = 0; i < points; ++i) {
+    const auto row = std::ranges::lower_bound(timing.steps, course.steps[first + i], {},
+                                              &results::StepRow::step);
+    const bool is_last = i + 1 == points || row == timing.steps.end();
+    measured.curve_seconds[i] += share * (is_last ? last_seconds : row->simulated_time);
+    measured.curve_values[i] += share * course.values[first + i];
+  }
+}
+
+}  // namespace
+
+ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path folder,
+                                   ExecuteTrials execute)
+    : design_(design), folder_(std::move(folder)), execute_(std::move(execute)) {
+  Method plain = design.methods.front();
+  if (plain.coupling == Coupling::kBoth) {  // its control can't be timed
+    plain.scenario.algorithm.control = {};
+    for (scenarios::Phase& phase : plain.scenario.phase)
+      if (phase.algorithm) phase.algorithm->control = {};
+  }
+  const ResultFile file =
+      read_trial(run(plain, Purpose::kTiming, {{0, 0}}, {design.base.seed}).front());
+  const auto steps = static_cast<double>(file.summary.totals.steps_done);
+  length_ = {file.summary.totals.steps_done,
+             static_cast<double>(file.steps.back().step) / file.steps.back().epoch};
+  step_seconds_ = static_cast<double>(std::ranges::min(file.cluster.step_ns)) / 1e9;
+  ratio_ = file.summary.totals.simulated_seconds / (steps * step_seconds_) - 1;
+  collective_ = collective_of(plain.scenario, file);
+  average_ = average_cost(plain.scenario, file);
+  if (const auto* workload = std::get_if<scenarios::NetworkWorkload>(&design.base.workload)) {
+    const std::int64_t samples =
+        std::llround(length_.steps_per_epoch) * workload->batch_size * nodes(design.base.topology);
+    validation_samples_ = workload->validation_samples > 0
+                              ? workload->validation_samples
+                              : std::clamp<std::int64_t>(samples / 5, 1, kMaxValidationSamples);
+  }
+}
+
+Scenario ComparisonTrials::scenario_for(const Method& method, Purpose purpose,
+                                        const Trial& trial) const {
+  Scenario scenario =
+      trial.steps == 0 ? method.scenario : stretched(method, length_, trial.steps, trial.rate);
+  scenario.name = method.name;
+  scenarios::RunConfig& run = scenario.run;
+  if (purpose == Purpose::kTiming) {
+    run.timing_only = true;
+    scenario.output = {};
+  } else if (method.coupling == Coupling::kNone) {
+    scenario.cluster = any_cluster(scenario.cluster);
+  }
+  if (trial.steps == 0) return scenario;
+  if (auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload))
+    workload->validation_samples = purpose == Purpose::kSearch ? validation_samples_ : 0;
+  const std::int64_t interval = (trial.steps + kCurvePoints - 1) / kCurvePoints;
+  run.record_every_steps = purpose == Purpose::kTiming ? interval : 1;
+  if (purpose == Purpose::kTiming) return scenario;
+  run.evaluate_every_epochs = 0;
+  run.evaluate_every_steps = purpose == Purpose::kTest ? interval : trial.steps;
+  if (!design_.options.metric.starts_with("local_"))
+    run.evaluate_local_models = sim::LocalModels::kNever;
+  return scenario;
+}
+
+std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpose,
+                                            const std::vector<Trial>& trials,
+                                            const std::vector<std::uint64_t>& seeds) {
+  const bool is_shared = purpose != Purpose::kTiming && method.coupling == Coupling::kNone;
+  const fs::path directory =
+      folder_ / (is_shared ? "trainings"
+                           : "cluster-" + short_hash(scenarios::value_of(design_.base, "cluster")));
+  TrialSweep next{{.file = directory / "trials.toml", .directory = directory}, method.name, {}};
+  next.is_timing = purpose == Purpose::kTiming;
+  next.sweep.base_text = short_toml(scenario_for(method, purpose, trials.front()));
+  const description::Value base = description::parse_document(*next.sweep.base_text, "");
+  std::string text =
+      fmt::format("base = \"trial.toml\"\naxes.seed = [{}]\n", base::joined(seeds, ", "));
+  std::vector<fs::path> paths;
+  bool is_new = false;
+  for (const Trial& trial : trials) {
+    const std::string length = trial.steps == 0 ? "whole" : std::to_string(trial.steps);
+    const std::string end =
+        purpose == Purpose::kTiming
+            ? "timing"
+            : fmt::format("lr{:.4g}{}", trial.rate, purpose == Purpose::kTest ? "-test" : "");
+    const std::string& arm =
+        next.arms.emplace_back(fmt::format("{}-{}-{}", file_prefix(method.name), length, end));
+    text += fmt::format("[[arms]]\nname = \"{}\"\n{}", arm,
+                        changes_to(base, scenario_for(method, purpose, trial)));
+    for (const std::uint64_t seed : seeds) {
+      paths.push_back(directory / fmt::format("{},seed={}.h5", arm, seed));
+      is_new |= trained_steps_.emplace(paths.back(), purpose == Purpose::kTiming ? 0 : trial.steps)
+                    .second;
+    }
+  }
+  next.sweep.text = std::move(text);
+  if (is_new) execute_(next);
+  return paths;
+}
+
+std::pair<std::size_t, double> ComparisonTrials::effort() const {
+  std::pair<std::size_t, double> sum;
+  for (const auto& [path, steps] : trained_steps_) {
+    sum.first += steps > 0 ? 1 : 0;
+    sum.second += static_cast<double>(steps) / static_cast<double>(length_.steps);
+  }
+  return sum;
+}
+
+double ComparisonTrials::value_of(const ResultFile& file) {
+  if (!analysis::outcome_of(file.summary).empty()) return results::kNone;
+  if (criterion_.metric.column.empty()) {
+    criterion_ = criterion_of(design_.options, &file);
+    const analysis::Quantity& metric = criterion_.metric;
+    if ((metric.group != "evaluations" && metric.group != "metrics") || metric.within ||
+        metric.how != analysis::Reduction::kLast || metric.column.starts_with("simulated_time") ||
+        is_bytes(metric))
+      design_.options.reject("metric", fmt::format("found \"{}\"", design_.options.metric),
+                             "expected the quality of the final model, such as test_accuracy");
+  }
+  return quantity_of(file, criterion_.metric).value_or(results::kNone);
+}
+
+std::vector<RunCost> ComparisonTrials::costs(const Method& method,
+                                             const std::vector<std::int64_t>& steps,
+                                             bool may_train) {
+  const bool needs_training = method.coupling == Coupling::kBoth;
+  std::vector<Trial> trials;
+  std::vector<RunCost> all;
+  for (const std::int64_t count : steps) {
+    trials.push_back({count, method.scenario.optimizer.learning_rate.peak});
+    if (needs_training && !may_train) all.push_back({static_cast<double>(count) * step_seconds_});
+  }
+  if (!all.empty()) return all;
+  for (const fs::path& path : run(method, needs_training ? Purpose::kSearch : Purpose::kTiming,
+                                  trials, {design_.base.seed}))
+    all.push_back(cost_of(read_trial(path)));
+  return all;
+}
+
+std::vector<double> ComparisonTrials::scores(const Method& method, std::int64_t steps,
+                                             const std::vector<double>& rates,
+                                             const std::vector<std::uint64_t>& seeds) {
+  std::vector<Trial> trials;
+  for (const double rate : rates) trials.push_back({steps, rate});
+  std::vector<double> all;
+  for (const fs::path& path : run(method, Purpose::kSearch, trials, seeds)) {
+    const double value = value_of(read_trial(path));
+    all.push_back(std::isfinite(value) ? criterion_.sign() * value : -INFINITY);
+  }
+  return all;
+}
+
+ResultFile ComparisonTrials::search_result(const Method& method, std::int64_t steps, double rate) {
+  return read_trial(run(method, Purpose::kSearch, {{steps, rate}}, {design_.base.seed}).front());
+}
+
+Measured ComparisonTrials::measure(const Method& method, std::int64_t steps, double rate) {
+  const std::vector<std::uint64_t> seeds = design_.fresh_seeds();
+  const std::vector<fs::path> trained = run(method, Purpose::kTest, {{steps, rate}}, seeds);
+  const std::vector<fs::path> timed =
+      method.coupling != Coupling::kNone
+          ? trained
+          : run(method, Purpose::kTiming, {{steps, method.scenario.optimizer.learning_rate.peak}},
+                seeds);
+  const double share = 1 / static_cast<double>(seeds.size());
+  Measured measured{steps, rate};
+  for (std::size_t s = 0; s < seeds.size(); ++s) {
+    const ResultFile training = read_trial(trained[s]), timing = read_trial(timed[s]);
+    measured.values.push_back(value_of(training));
+    if (!std::isfinite(measured.values.back())) continue;
+    const RunCost own = cost_of(timing);
+    const RunCost last = ends_apart(training) ? average_cost(method.scenario, timing) : RunCost{};
+    measured.cost.seconds += share * (own.seconds + last.seconds);
+    measured.cost.bytes += share * (own.bytes + last.bytes);
+    add_to_curve(measured, course_of(training, criterion_.metric), timing,
+                 own.seconds + last.seconds, share);
+    if (s > 0) continue;
+    measured.first_seconds = own.seconds + last.seconds;
+    for (const ResultFile* file : {&training, &timing})
+      for (const std::string& note : file->notes)
+        if (!is_caused_by_trials(note) && std::ranges::count(measured.notes, note) == 0)
+          measured.notes.push_back(note);
+  }
+  return measured;
+}
+
+Scenario ComparisonTrials::scenario_of(const Method& method, const Measured& measured) const {
+  Scenario scenario = scenario_for(method, Purpose::kTest, {measured.steps, measured.rate});
+  scenario.cluster = method.scenario.cluster;
+  scenario.seed = design_.fresh_seeds().front();
+  return scenario;
+}
+
+bool is_caused_by_trials(const std::string& note) {
+  constexpr std::array kParts = {"but not part of this sweep",
+                                 "timing-only run",
+                                 "no complete result",
+                                 "vary topology.seed",
+                                 "the butterfly all-reduce was checked",
+                                 "cluster.network.bucket has no effect"};
+  return std::ranges::any_of(
+      kParts, [&](const char* part) { return note.find(part) != std::string::npos; });
+}
+
+}  // namespace consim::run
