@@ -43,18 +43,20 @@ std::string file_prefix(const std::string& name) {
   return scenarios::value_label({name, {}}).substr(0, kLongest - 9) + "-" + short_hash(name);
 }
 
-// Returns the lines of an arm that turn the base into this scenario.
-std::string changes_to(const description::Value& base, const Scenario& scenario) {
-  description::Value own = description::parse_document(short_toml(scenario), "");
-  std::string text;
-  for (const description::Entry& entry : own.get<description::Table>()->entries) {
-    const description::Value* usual = find_value(base, entry.key);
-    if (entry.key == "name" ||
-        (entry.key != "seed" && (!usual || print_value(*usual) != print_value(entry.value))))
-      text += fmt::format("set.{} = {}\n", entry.key, print_value(entry.value));
-  }
-  if (scenario.phase.empty() && find_value(base, "phase")) text += "set.phase = []\n";
-  return text;
+// Removes the entries that all documents share, except the name, and returns them.
+description::Table take_common(std::vector<description::Table>& documents) {
+  description::Table common = documents.front();
+  std::erase_if(common.entries, [&](const description::Entry& entry) {
+    return entry.key == "name" ||
+           std::ranges::any_of(documents, [&](const description::Table& one) {
+             const description::Entry* own = one.find(entry.key);
+             return own == nullptr || print_value(own->value) != print_value(entry.value);
+           });
+  });
+  for (description::Table& one : documents)
+    std::erase_if(one.entries,
+                  [&](const auto& entry) { return common.find(entry.key) != nullptr; });
+  return common;
 }
 
 // Keeps what a synchronous training depends on.
@@ -187,8 +189,11 @@ std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpos
                            : "cluster-" + short_hash(scenarios::value_of(design_.base, "cluster")));
   TrialSweep next{{.file = directory / "trials.toml", .directory = directory}, method.name, {}};
   next.is_timing = purpose == Purpose::kTiming;
-  next.sweep.base_text = short_toml(scenario_for(method, purpose, trials.front()));
-  const description::Value base = description::parse_document(*next.sweep.base_text, "");
+  std::vector<description::Table> documents;
+  for (const Trial& trial : trials)
+    documents.push_back(std::get<description::Table>(
+        description::parse_document(short_toml(scenario_for(method, purpose, trial)), "").data));
+  next.sweep.base_text = print_document(take_common(documents));
   std::string text =
       fmt::format("base = \"trial.toml\"\naxes.seed = [{}]\n", base::joined(seeds, ", "));
   std::vector<fs::path> paths;
@@ -201,8 +206,9 @@ std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpos
             : fmt::format("lr{:.4g}{}", trial.rate, purpose == Purpose::kTest ? "-test" : "");
     const std::string& arm =
         next.arms.emplace_back(fmt::format("{}-{}-{}", file_prefix(method.name), length, end));
-    text += fmt::format("[[arms]]\nname = \"{}\"\n{}", arm,
-                        changes_to(base, scenario_for(method, purpose, trial)));
+    text += fmt::format("[[arms]]\nname = \"{}\"\n", arm);
+    for (const description::Entry& entry : documents[next.arms.size() - 1].entries)
+      text += fmt::format("set.{} = {}\n", entry.key, print_value(entry.value));
     for (const std::uint64_t seed : seeds) {
       paths.push_back(directory / fmt::format("{},seed={}.h5", arm, seed));
       is_new |= trained_steps_.emplace(paths.back(), purpose == Purpose::kTiming ? 0 : trial.steps)

@@ -55,7 +55,7 @@ class CompareTest(program.ProgramTest):
         self.run_ok("run", *words, "-o", self.folder / "a.h5", "--overwrite")
         with h5py.File(self.folder / "a.h5") as file:
             apart = file["steps/consensus_distance"][-1] > 1e-9
-            seconds = file.attrs["simulated_seconds"] + apart * file["cluster"].attrs["average_ns"] / 1e9
+            seconds = file.attrs["simulated_seconds"] + apart * file["cluster/average_ns"][()].item() / 1e9
             return file["evaluations/train_loss"][-1], seconds, file["steps/bytes_sent"][-1]
 
     def by_hand(self, table, row, seed, *more):
@@ -204,7 +204,8 @@ class Verdicts(CompareTest):
                 self.assertEqual(done.returncode, 0, done.stderr)
                 answer, compared = json.loads(done.stdout), compared + 1
                 loss, seconds, _ = self.alone(self.folder / name / "recommended.toml")
-                self.assertEqual(loss, answer["methods"][0]["values"][0])
+                # With jitter, sums over nodes have another order, and so other rounding errors in float64.
+                self.assertAlmostEqual(loss, answer["methods"][0]["values"][0], delta=1e-12 * loss)
                 self.assertAlmostEqual(seconds, answer["seconds"], delta=1e-9)  # the clock's 1 ns
         self.assertGreater(compared, 25)
 

@@ -50,7 +50,7 @@ class Comparisons(InFolder):
         self.assertTrue(answer.table.loc["mine"].equals(answer.table.loc["twin"]))
         again = consim.run(answer.recommended, **TASK, rule=rules.LocalSgd(4))
         self.assertEqual(again.evaluations.test_accuracy.iloc[-1], answer.table["values"]["mine"][0])
-        seconds = consim.table([again], "simulated_time_with_average").iloc[0, -1]
+        seconds = consim.table([again], "simulated_time_with_average").simulated_time_with_average.iloc[0]
         self.assertAlmostEqual(seconds, answer.seconds, delta=1e-9)  # the clock's 1 ns
         self.assertIn("\\textbf{mine}", answer.latex)
 
