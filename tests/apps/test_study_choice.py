@@ -107,7 +107,9 @@ class Schedules(ChoiceTest):
         answer = self.study(keys, *words, "--tolerance", 1.7 * alone, seeds=6)
         self.assertEqual(answer["rejected"]["arms"][1]["verdict"], "harmful")
         self.assertEqual(([one["gossips"] for one in answer["schedule"]], answer["confirmation"]), ([False] * 2, None))
-        self.assertEqual(self.recommended()["simulated_seconds"], answer["arms"][0]["simulated_seconds"])
+        self.assertEqual(self.recommended()["simulated_seconds"], answer["seconds"])
+        baseline = self.by_hand(keys | {"cluster.network.collective": "fastest"}, BASELINE)
+        self.assertEqual(baseline["simulated_seconds"], answer["seconds"])
 
     def test_the_distance_is_the_largest_of_the_phase_and_the_target_is_after_mixing(self):
         for algorithm in ({"order": "combine_then_adapt"}, {"kind": "local_sgd", "period": 10}):
@@ -159,7 +161,8 @@ class AgainstDdp(ChoiceTest):
         self.check_that_ddp_wins(ADAM, "the nodes' separate optimizers", {})
 
     def test_ddp_clips_the_mean_gradient(self):
-        keys = {"optimizer.clip_norm": 0.5, "run.steps": 200}
+        """Without noise, DDP finds the mean of the nodes' minima, and the baseline their geometric median."""
+        keys = {"optimizer.clip_norm": 0.5, "workload.noise": 0, "run.steps": 80}
         self.check_that_ddp_wins(keys, "the clipping", {"optimizer.clip_after_average": True})
 
     def test_ddp_can_have_its_own_learning_rate(self):
@@ -172,6 +175,22 @@ class AgainstDdp(ChoiceTest):
         fresh = answer["confirmation"]["arms"][0]
         self.assertEqual(fresh["values"][0], self.by_hand(ADAM | {"seed": 1001}, DDP)["train_loss"])
         self.assertIn("against DDP, which confirms it", " ".join(answer["summary"]))
+
+    def test_a_slower_ddp_is_not_recommended_unless_it_is_better(self):
+        """One seed leaves all verdicts open, and local steps make the baseline much faster than DDP."""
+        answer = self.study({"algorithm": {"kind": "local_sgd", "period": 4}}, "--tolerance", "50%", seeds=1)
+        self.assertEqual(answer["seconds"], answer["arms"][0]["simulated_seconds"])
+        self.assertIn("It wasn't shown to be as good as DDP", " ".join(answer["summary"]))
+
+    def test_ddp_with_buckets_can_precede_gossip_and_follows_it_only_without_momentum(self):
+        keys = {"cluster.network": {"latency": "10 us", "bandwidth": "200 MB/s", "bucket": "100 kB"}}
+        keys |= {"cluster.network.collective": "ring", "topology.family": "one_peer_exponential"}
+        for phase, momentum, algorithms in ((1, 0.5, (DDP, GOSSIP)), (0, 0, (GOSSIP, DDP)), (0, 0.5, (DDP, DDP))):
+            keys["optimizer.momentum"] = momentum
+            answer = self.study(keys, "--phases", phase, folder=f"{phase}-{momentum}")
+            expected = self.by_hand(keys | {"seed": 1001 if GOSSIP in algorithms else 1}, *algorithms)
+            self.assertEqual(answer["seconds"], expected["simulated_seconds"])
+            self.assertEqual(self.recommended()["train_loss"], expected["train_loss"])
 
     def test_every_algorithm_is_compared_with_ddp_or_rejected(self):
         names = re.findall(r"(?m)^([a-z]\w+)  ", self.run_ok("list", "algorithms").stdout)
@@ -215,6 +234,7 @@ class Clocks(ChoiceTest):
                 file.attrs.modify("program_numerics", 15)
                 file.attrs.modify("simulated_seconds", 2 * file.attrs["simulated_seconds"])
                 file["phases/simulated_seconds"][:] *= 2
+                del file["phases/checksum"]
         stored = {path: path.read_bytes() for path in self.out.rglob("*.h5")}
         answer = self.study({}, seeds=3)
         self.assertEqual({path: path.read_bytes() for path in stored}, stored)

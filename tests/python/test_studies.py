@@ -63,7 +63,8 @@ class UnequalHessians(InFolder):
         tolerance = (effects[1] * effects[2]) ** 0.5
         self.assertTrue(effects[0] > effects[1] > tolerance > effects[2] > 1e-5, effects)
 
-        answer = least_squares(fractions=[1 / 2, 1 / 8], seeds=2, tolerance=tolerance)
+        slow = {"cluster.network": {"latency": "10 ms", "collective": "ring"}}  # so that even tight gossip saves time
+        answer = least_squares(fractions=[1 / 2, 1 / 8], seeds=2, tolerance=tolerance, set=slow)
         # The losses are near 3.6, where float32 has steps of 2.4e-7.
         self.assertAlmostEqual(answer.arms.value["all-reduce"], exact, delta=2e-6)
         numpy.testing.assert_allclose(answer.arms.difference[1:], effects, atol=2e-6)
