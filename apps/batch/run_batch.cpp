@@ -195,17 +195,17 @@ class Processes {
     const bool has_model =
         std::holds_alternative<scenarios::NetworkWorkload>(run.scenario.workload);
     const bool gets_gpu = !options_.gpus.empty() && run::can_use_gpu(run.scenario);
-    auto child = std::make_unique<Child>(Launch{
-        .scenario = scenario_file(run),
-        .output = run.output,
-        .threads = threads,
-        .device = gets_gpu ? gpus_.take(i) : options_.device,
-        .until = run.until,
-        .overwrite = run.replaces(),
-        .keep_phases = run.keep_phases,
-        .branch_from = schedule_.trunk_of(i),
-        .held_open = schedule_.claim_of(i),
-        .needs_pytorch = run.scenario.script || (has_model && !run.scenario.run.timing_only)});
+    auto child = std::make_unique<Child>(
+        Launch{.scenario = scenario_file(run),
+               .output = run.output,
+               .threads = threads,
+               .device = gets_gpu ? gpus_.take(i) : options_.device,
+               .until = run.until,
+               .overwrite = run.replaces(),
+               .keep_phases = run.keep_phases,
+               .branch_from = schedule_.trunk_of(i),
+               .held_open = schedule_.claim_of(i),
+               .needs_pytorch = run.scenario.script || (has_model && needs_learner(run.scenario))});
     running_.push_back({i, std::move(child)});
   }
 
