@@ -82,7 +82,7 @@ int run_comparison(const CompareOptions& options) try {
           return located(error, design, next.method);
         };
         const int code = execute_stage(
-            {next.sweep, locate, run::is_caused_by_trials, next.is_timing}, options.work, notes);
+            {next.sweep, locate, run::is_noise_of_trials, next.is_timing}, options.work, notes);
         if (code > kEndedEarly) throw StageInterrupted{code};
       });
   if (own_rank().number != 0) return kDone;

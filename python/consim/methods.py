@@ -157,7 +157,7 @@ def compare(
         _require_adjustable({**given, **code}, options)
     folder = pathlib.Path(output_dir).absolute()
     code_of = functools.partial(_code_of, codes, codes.get(baseline, {}).get("optimizer", given["optimizer"]), given)
-    execute = functools.partial(_execute, given, codes, sweeps.Warner(_engine.is_caused_by_trials))
+    execute = functools.partial(_execute, given, codes, sweeps.Warner(_engine.is_noise_of_trials))
     text, found = _engine.compare(_methods(given, tables, codes), options, str(folder), code_of, execute)
     return Comparison(text, json.loads(found), folder)
 
@@ -177,11 +177,11 @@ def _require_adjustable(code: Mapping[str, Any], options: _engine.ComparisonOpti
 def _methods(given: Mapping[str, Any], tables: Any, codes: Mapping[str, Mapping[str, Any]]) -> _engine.GivenMethods:
     scenario = given["scenario"]
     source = sweeps._source(scenario, {} if isinstance(scenario, Mapping) else None, None, tables)
-    keys = {**runs.settings(None, given["params"]), **sweeps._changes(given["set"] or {}, given["model"])}
+    keys = sweeps._changes(given["set"] or {}, given["model"]), runs.settings(None, given["params"])
     ruled = [name for name, code in codes.items() if code.get("rule") is not None]
     try:
         texts = source["file"], source["text"], source["base_text"]
-        return _engine.given_methods(*texts, keys, given["model"] is not None, ruled)
+        return _engine.given_methods(texts, *keys, given["model"] is not None, ruled)
     except _engine.InputError as error:
         raise _engine.InputError(sweeps._in_terms_of_arguments(str(error), source)) from None
 
@@ -203,7 +203,9 @@ def _execute(given: Mapping[str, Any], codes: Mapping[str, Any], warn: sweeps.Wa
     heard = sweeps.Warner(lambda _: True) if is_timing else warn
     try:
         with signals.deferred():
-            sweeps.execute(stage, {"file": file, "text": text, "base_text": base_text}, heard)
+            done = sweeps.execute(stage, {"file": file, "text": text, "base_text": base_text}, heard)
     except _engine.InputError as error:
         generated = re.escape(file.removesuffix("s.toml")) + r"s?\.toml(:\d+){0,2}: "
         raise _engine.InputError(re.sub(generated, f"{method}: ", str(error))) from None
+    for name in sorted(done.failures.keys() - done.results.keys()):  # the others have the cause in their results
+        raise _engine.InputError(f"{method}: {done.failures[name]}")

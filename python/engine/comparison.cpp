@@ -3,12 +3,14 @@
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/pair.h>
 #include <nanobind/stl/string.h>
+#include <nanobind/stl/tuple.h>
 #include <nanobind/stl/vector.h>
 
 #include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -28,18 +30,22 @@ std::string arm_of(const run::Method& method) {
   return method.name.substr(0, method.name.find(','));
 }
 
-// The sweep has the scenario and the arms. Those in `ruled` have a custom rule.
-GivenMethods given_methods(const std::string& file, std::optional<std::string> text,
-                           std::optional<std::string> base_text, const nb::dict& set,
+using SweepSource = std::tuple<std::string, std::optional<std::string>, std::optional<std::string>>;
+
+// `source` has the name and the text of a sweep, and the text of its base. The arms in `ruled` have
+// a custom rule.
+GivenMethods given_methods(const SweepSource& source, const nb::dict& set, const nb::dict& params,
                            bool has_model, const std::vector<std::string>& ruled) try {
-  scenarios::SweepRequest sweep{
-      .file = file, .directory = {}, .overrides = settings_of(set), .arms_last = text.has_value()};
-  sweep.text = std::move(text);
-  sweep.base_text = std::move(base_text);
-  if (has_model)
-    sweep.complete_base = [](const auto& base) {
-      return given_workload(base.text, base.file.string());
-    };
+  scenarios::SweepRequest sweep;
+  std::tie(sweep.file, sweep.text, sweep.base_text) = source;
+  sweep.overrides = settings_of(set);
+  sweep.arms_last = sweep.text.has_value();
+  sweep.complete_base = [&](const auto& base) {
+    std::vector<std::string> changes = settings_of(params);
+    if (has_model)
+      std::ranges::copy(given_workload(base.text, base.file.string()), std::back_inserter(changes));
+    return changes;
+  };
   sweep.complete_point = missing_kind;
   sweep.completes_arm = [&](const std::string& arm) { return std::ranges::count(ruled, arm) > 0; };
   return run::load_methods(std::move(sweep));
@@ -94,10 +100,10 @@ void bind_comparison(nb::module_& module) {
       .def_rw("complete", &ComparisonOptions::complete)
       .def_rw("defaults", &ComparisonOptions::defaults);
   const nb::class_<GivenMethods> opaque(module, "GivenMethods");
-  module.def("given_methods", given_methods, "file"_a, "text"_a.none(), "base_text"_a.none(),
-             "set"_a, "has_model"_a, "ruled"_a);
+  module.def("given_methods", given_methods, "source"_a, "set"_a, "params"_a, "has_model"_a,
+             "ruled"_a);
   module.def("compare", compare, "given"_a, "options"_a, "folder"_a, "code_of"_a, "execute"_a);
-  module.def("is_caused_by_trials", run::is_caused_by_trials, "note"_a);
+  module.def("is_noise_of_trials", run::is_noise_of_trials, "note"_a);
 }
 
 }  // namespace consim::python

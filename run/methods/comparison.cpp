@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <functional>
 #include <nlohmann/json.hpp>
 #include <utility>
 
@@ -72,20 +73,23 @@ class ComparisonWriter {
     add([](const MethodAnswer& row) { return row.status == MethodStatus::kRuledOut; },
         "The search left {} once no remaining length could win; a complete comparison finds the "
         "times.");
-    std::vector<std::string> seen;
-    for (const MethodAnswer& row : answer_.methods)
-      for (const std::string& note : row.measured ? row.measured->notes : Lines()) {
-        if (std::ranges::count(seen, note) > 0) continue;
-        seen.push_back(note);
-        caveats.push_back(fmt::format("{}: {}.", names_where([&](const MethodAnswer& one) {
-                                        return one.measured &&
-                                               std::ranges::count(one.measured->notes, note) > 0;
-                                      }),
-                                      note));
-      }
+    if (leads_only_by_length())
+      caveats.push_back(
+          fmt::format("{} leads by its shorter run, not by faster steps. That can be luck near the "
+                      "target; more seeds and closer lengths would tell.",
+                      best_.method.name));
+    add_notes_of_runs(caveats);
     caveats.insert(caveats.end(), answer_.notes.begin(), answer_.notes.end());
     const auto [runs, lengths] = trials_.effort();
-    const std::int64_t held_out = trials_.validation_samples();
+    const std::string& column = answer_.metric.column;
+    const bool is_held_out =
+        column.find("test") != std::string::npos && !column.starts_with("local_");
+    const std::int64_t held_out = is_held_out ? trials_.validation_samples() : 0;
+    if (held_out > 0 && is_fraction(answer_.metric) &&
+        static_cast<double>(held_out) * answer_.tolerance < 3)
+      caveats.emplace_back(
+          "The tolerance is under three of the validation samples, so the search is noisy; "
+          "workload.validation_samples sets their number.");
     caveats.push_back(
         fmt::format("Rates and lengths were chosen with {} seeds{}, and the table has {} fresh "
                     "seeds. That took {} trainings, as long as {:.0f} of the scenario's.",
@@ -128,18 +132,22 @@ class ComparisonWriter {
                                    std::string(rows.front().size() - 2, 'r'));
     for (std::size_t i = 0; i < rows.size(); ++i) {
       Lines& cells = rows[i];
-      const std::string result = cells.back();
+      std::string result = cells.back();
+      if (i > 0 && std::isfinite(answer_.methods[i - 1].least_seconds))
+        result =
+            fmt::format("needs at least {} s", cell_text(answer_.methods[i - 1].least_seconds));
       cells.pop_back();
       for (std::string& cell : cells) {
         if (i == 0 && cell[0] >= 'a' && cell[0] <= 'z')
           cell[0] = static_cast<char>(cell[0] - 'a' + 'A');
+        if (i == 0 && cell.ends_with(']')) cell.replace(cell.rfind('['), 1, "(").back() = ')';
         const bool is_negative = cell.size() > 1 && cell[0] == '-';
         cell = cell == "-"   ? "--"
                : is_negative ? "$-$" + analysis::latex_escaped(cell.substr(1))
                              : analysis::latex_escaped(cell);
         if (i > 0 && is_first(answer_.methods[i - 1])) cell = "\\textbf{" + cell + "}";
       }
-      if (i > 0 && answer_.methods[i - 1].status > MethodStatus::kRuledOut)
+      if (i > 0 && answer_.methods[i - 1].status >= MethodStatus::kRuledOut)
         cells = {cells.front(),
                  fmt::format("\\multicolumn{{{}}}{{c}}{{{}}}", cells.size() - 1, result)};
       text += base::joined(cells, " & ") + (i == 0 ? " \\\\\n\\midrule\n" : " \\\\\n");
@@ -197,6 +205,31 @@ class ComparisonWriter {
   }
 
  private:
+  void add_notes_of_runs(Lines& caveats) const {
+    Lines seen;
+    for (const MethodAnswer& row : answer_.methods)
+      for (const std::string& note : row.measured ? row.measured->notes : Lines()) {
+        if (std::ranges::count(seen, note) > 0) continue;
+        seen.push_back(note);
+        const auto lacks_it = [&](const MethodAnswer& one) {
+          return !one.measured || std::ranges::count(one.measured->notes, note) == 0;
+        };
+        // A hyperparameter may be meant for another method.
+        if (note.find(kUnreadNote) != std::string::npos &&
+            std::ranges::any_of(answer_.methods, lacks_it))
+          continue;
+        caveats.push_back(fmt::format("{}: {}.", names_where(std::not_fn(lacks_it)), note));
+      }
+  }
+
+  bool leads_only_by_length() const {
+    const auto pace = [](const Measured& runs) {
+      return runs.cost.seconds / static_cast<double>(runs.steps);
+    };
+    return !design_.has_budget() && !is_first(answer_.baseline()) &&
+           pace(*answer_.baseline().measured) <= kTieFactor * pace(*best_.measured);
+  }
+
   // NaN becomes null when it is written.
   nlohmann::ordered_json method_json(const MethodAnswer& row) const {
     const Measured runs = row.measured.value_or(
@@ -241,18 +274,19 @@ class ComparisonWriter {
   Lines to_target() const {
     const MethodAnswer &reference = answer_.reference, &baseline = answer_.baseline();
     const std::string& name = baseline.method.name;
-    Lines sentences = {fmt::format(
-        "Tuned, {} reaches a {} of {} in {} steps. The target is to be worse by at most {}, which "
-        "takes it {} s.",
-        name, metric_name(answer_), with_unit(reference.value), reference.measured->steps,
-        tolerance_text(answer_), cell_text(baseline.measured->cost.seconds))};
+    Lines sentences = {
+        fmt::format("Tuned, {} reaches a {} of {} in {} steps. The target is to be worse by at "
+                    "most {}. Its own shortest run that meets it has {} steps, and takes {} s.",
+                    name, metric_name(answer_), with_unit(reference.value),
+                    reference.measured->steps, tolerance_text(answer_), baseline.measured->steps,
+                    cell_text(baseline.measured->cost.seconds))};
     if (best_.status == MethodStatus::kTie)
       sentences.push_back(fmt::format(
           "There is no clear winner: {} reach the target within {:.0f} % of the same time.",
           names_where(is_first), 100 * (kTieFactor - 1)));
     if (&best_ == &baseline) {
-      sentences.push_back(
-          fmt::format("No method is faster than {}, so it is the recommendation.", name));
+      sentences.push_back(fmt::format(
+          "No method was shown to be faster than {}, so it is the recommendation.", name));
       return sentences;
     }
     sentences.push_back(
@@ -282,8 +316,9 @@ class ComparisonWriter {
           "There is no clear winner: of {}, none was shown to be worse by more than {}.",
           names_where(is_first), tolerance_text(answer_)));
     if (&best_ == &baseline)
-      sentences.push_back(fmt::format("No method is better than {}, so it is the recommendation.",
-                                      baseline.method.name));
+      sentences.push_back(
+          fmt::format("No method was shown to be better than {}, so it is the recommendation.",
+                      baseline.method.name));
     else
       sentences.push_back(fmt::format(
           "The {} is {}, with {} steps at a learning rate of {:g}. It reaches {} ({}).",

@@ -25,6 +25,7 @@ using scenarios::Scenario;
 
 constexpr std::int64_t kMaxSearchSeeds = 250;
 constexpr std::uint64_t kFirstFreshSeed = 1000;  // above the scenario's, as in a study
+constexpr const char* kBucketKey = "cluster.network.bucket";
 constexpr int kRateDoublings = 6;
 
 std::vector<std::uint64_t> seeds_from(std::uint64_t first, std::int64_t count) {
@@ -113,20 +114,16 @@ void read_budget(ComparisonDesign& design) {
                    "has no meaning with a budget, which gives every method its length", "omit it");
 }
 
-// A built-in method has DDP's default buckets unless the scenario sets their size. The first phase
-// of `after_ddp` is the scenario's own, or else ends at its first decay.
+// The first phase of `after_ddp` is the scenario's own, or else ends at its first decay.
 Method built_in(const Scenario& base, std::string name, const AlgorithmConfig& algorithm,
                 bool after_ddp = false) {
   using Average = sim::Centralized::Average;
-  constexpr base::Bytes kBucket{25 << 20};
   const bool is_ddp = std::holds_alternative<sim::Centralized::Config>(algorithm.rule);
   Scenario scenario = base;
   scenario.algorithm = algorithm;
   for (scenarios::Phase& phase : scenario.phase) phase.algorithm.reset();
   scenario.optimizer.clip_after_average = is_ddp && base.optimizer.clip_norm > 0;
-  if ((is_ddp || after_ddp) && base.cluster.network.bucket.count == 0)
-    scenario.cluster.network.bucket = kBucket;
-  if (!after_ddp) return {std::move(name), std::move(scenario)};
+  if (!after_ddp) return {.name = std::move(name), .scenario = scenario, .is_built_in = true};
   const std::vector<double>& decays = base.optimizer.learning_rate.decay_at;
   if (scenario.phase.size() < 2) {
     scenario.phase.resize(1);
@@ -137,7 +134,7 @@ Method built_in(const Scenario& base, std::string name, const AlgorithmConfig& a
   }
   scenario.phase[0].algorithm =
       AlgorithmConfig{.rule = sim::Centralized::Config{Average::kGradients}};
-  return {"ddp-then-" + name, std::move(scenario)};
+  return {.name = "ddp-then-" + name, .scenario = scenario, .is_built_in = true};
 }
 
 // A scenario becomes the base of a sweep without arms.
@@ -165,14 +162,15 @@ GivenMethods load_methods(scenarios::SweepRequest sweep) {
   if (parsed.tuning)
     base::refuse_file(file, "has a table [tune], but a comparison tunes the learning rate itself",
                       "remove it; to try other hyperparameters, give an arm axes");
-  sweep.complete_base = [others = sweep.complete_base](const scenarios::NamedText& base) {
+  GivenMethods given{(sweep.file.parent_path() / parsed.base).string(), {}, {}};
+  sweep.complete_base = [&, others = sweep.complete_base](const scenarios::NamedText& base) {
     std::vector<std::string> changes = others ? others(base) : std::vector<std::string>();
-    if (!find_value(description::parse_document(base.text, base.file.string()),
-                    "cluster.network.collective"))
+    const description::Value written = description::parse_document(base.text, base.file.string());
+    given.names_bucket = find_value(written, kBucketKey) != nullptr;
+    if (!find_value(written, "cluster.network.collective"))
       changes.emplace_back("cluster.network.collective=\"fastest\"");
     return changes;
   };
-  GivenMethods given{(sweep.file.parent_path() / parsed.base).string(), {}, {}};
   for (const scenarios::SweepPoint& point : scenarios::load_sweep(sweep)) {
     if (point.name != point.name_without_seed && !point.name_without_seed.empty())
       base::refuse_file(file, "varies the seed, but a comparison chooses its own seeds",
@@ -185,6 +183,7 @@ GivenMethods load_methods(scenarios::SweepRequest sweep) {
                 [](const auto& one) { return one.key == "arms" || one.key == "axes"; });
   sweep.text = print_document(plain);
   given.base = with_used_collective(scenarios::load_sweep(sweep).front().scenario);
+  given.names_bucket |= given.base.overridden.contains(kBucketKey);
   return given;
 }
 
@@ -209,8 +208,12 @@ ComparisonDesign design_comparison(GivenMethods given, ComparisonOptions options
     options.reject("seeds", fmt::format("found {}", options.seeds),
                    fmt::format("expected a number of seeds from 2 to {}", kMaxSearchSeeds));
   options.defaults |= given.methods.empty();
-  ComparisonDesign design{options, check_criterion(options, given.base), given.file, given.base,
-                          std::move(given.methods)};
+  ComparisonDesign design{options,
+                          check_criterion(options, given.base),
+                          given.file,
+                          given.base,
+                          std::move(given.methods),
+                          given.names_bucket};
   read_budget(design);
   std::vector<double>& lengths = design.options.lengths;
   if (lengths.empty()) lengths = {0.6, 0.8, 1.25, 1.6, 2, 2.8, 4};
@@ -227,8 +230,9 @@ ComparisonDesign design_comparison(GivenMethods given, ComparisonOptions options
     std::vector<std::string> names;
     for (const Method& method : methods) names.push_back(method.name);
     if (!has_method(methods, kDdpName)) names.emplace_back(kDdpName);
-    options.reject("baseline", fmt::format("there is no method \"{}\"", options.baseline),
-                   "expected " + base::joined(names, " or "));
+    options.reject(
+        "baseline", fmt::format("there is no method \"{}\"", options.baseline),
+        "expected " + base::joined(names, " or ") + "; any other baseline must be an arm");
   }
   std::rotate(methods.begin(), baseline, baseline + 1);
   for (Method& method : methods) {
@@ -292,6 +296,8 @@ Scenario stretched(const Method& method, const GivenLength& length, std::int64_t
   if (schedule.warmup_steps)
     schedule.warmup_steps = std::llround(factor * static_cast<double>(*schedule.warmup_steps));
   const auto stretch = [&](AlgorithmConfig& algorithm) {
+    if (auto* targets = std::get_if<sim::TargetSchedule>(&algorithm.control.by))
+      for (double& epoch : targets->epochs) epoch *= factor;
     if (algorithm.mixing_scale.from_epoch) *algorithm.mixing_scale.from_epoch *= factor;
   };
   stretch(scenario.algorithm);

@@ -13,6 +13,8 @@
 #include "analysis/training_faults.h"
 #include "analysis/verdict.h"
 #include "base/errors.h"
+#include "run/compare/answer_files.h"
+#include "scenarios/loading/load.h"
 
 namespace consim::run {
 namespace {
@@ -53,6 +55,9 @@ class MethodSearch {
       for (Method& method :
            default_methods(design_, trials_.length(), trials_.communication_ratio(), answer_.notes))
         others.push_back(std::move(method));
+    for (Method& method : others) note_other_problem(method);
+    for (Method& method : others) complete_ddp(method);
+    complete_ddp(baseline_);
     if (design_.has_budget())
       compare_on_budget(others);
     else
@@ -61,6 +66,41 @@ class MethodSearch {
   }
 
  private:
+  void note_once(const std::string& note) {
+    if (std::ranges::count(answer_.notes, note) == 0) answer_.notes.push_back(note);
+  }
+
+  void note_other_problem(const Method& method) {
+    std::vector<std::string> keys;
+    for (const scenarios::Difference& one : differences(baseline_.scenario, method.scenario))
+      if (one.key.starts_with("workload.") || one.key.starts_with("cluster.") ||
+          one.key == "topology.nodes")
+        keys.push_back(one.key);
+    if (!keys.empty())
+      note_once(
+          fmt::format("{} has another workload or cluster than the baseline: it differs in {}.",
+                      method.name, listed(keys)));
+  }
+
+  // The built-in DDP has buckets where they save time, unless the user has decided.
+  void complete_ddp(Method& method) {
+    if (!method.is_built_in || !method.name.starts_with(kDdpName)) return;
+    if (method.name != kDdpName && method.scenario.optimizer.clip_norm > 0)
+      note_once(
+          "Unlike ddp, the methods that start with it clip each node's gradient instead of the "
+          "mean.");
+    if (design_.names_bucket || !trials_.gains_by_buckets()) return;
+    scenarios::Scenario scenario = method.scenario;
+    scenario.cluster.network.bucket = kDdpBucket;
+    base::AllProblems obstacles;  // such as a server
+    obstacles.of([&] { scenarios::parse_scenario(to_toml(scenario), {}); });
+    if (!obstacles.all().empty()) return;
+    method.scenario = std::move(scenario);
+    note_once(
+        "DDP sends its gradients in buckets of 25 MiB during the backward pass; "
+        "cluster.network.bucket changes that.");
+  }
+
   // ---- Tuning
 
   std::size_t first_rate(const Method& method, const Numbers& rates) const {
@@ -193,23 +233,47 @@ class MethodSearch {
     return is_hopeless(method, lengths.back(), rate) ? lengths.size() : first + 1;
   }
 
+  // Returns the number of lengths that may end in time. Only those near the limit are timed.
+  std::size_t count_in_time(const Method& method, const std::vector<std::int64_t>& lengths,
+                            double most_seconds) {
+    if (std::isinf(most_seconds)) return lengths.size();
+    const double steps = most_seconds / pace_of(method);
+    const auto fits = [&](std::size_t i) {
+      return trials_.least_seconds(method, lengths[i]) <= most_seconds;
+    };
+    std::size_t count = 0;
+    while (count < lengths.size() && static_cast<double>(lengths[count]) <= steps) ++count;
+    while (count < lengths.size() && fits(count)) ++count;
+    while (count > 0 && !fits(count - 1)) --count;
+    return count;
+  }
+
+  double pace_of(const Method& method) {
+    return trials_.least_seconds(method, trials_.length().steps) /
+           static_cast<double>(trials_.length().steps);
+  }
+
   MethodAnswer shortest_run(const Method& method, double most_seconds) {
-    std::vector<std::int64_t> lengths = all_lengths();
-    const std::vector<RunCost> costs = trials_.costs(method, lengths);
-    const auto slow =
-        std::ranges::find_if(costs, [&](const RunCost& one) { return one.seconds > most_seconds; });
-    lengths.resize(static_cast<std::size_t>(slow - costs.begin()));
+    const std::vector<std::int64_t> all = all_lengths();
+    std::vector<std::int64_t> lengths = all;
+    lengths.resize(count_in_time(method, all, most_seconds));
     MethodAnswer row{method};
     for (std::size_t i = first_hope(method, lengths); i < lengths.size(); ++i)
       if (const auto tuned = passes(method, lengths[i]); tuned && test(row, lengths[i], *tuned)) {
-        row.is_shortest_length = i == 0 && costs.size() > 1;
+        row.is_shortest_length = i == 0 && all.size() > 1;
         return row;
       }
-    if (slow == costs.end())
+    if (row.measured && answer_.sign() * row.difference > -answer_.tolerance)
+      note_once(
+          fmt::format("With {} steps and {} s, {} was undecided ({}); more seeds might show that "
+                      "it reaches the target.",
+                      row.measured->steps, cell_text(row.measured->cost.seconds), method.name,
+                      difference_text(answer_, row.difference, row.margin)));
+    if (lengths.size() == all.size())
       return {.method = method, .status = MethodStatus::kMissed, .attempts = row.attempts};
     return {.method = method,
             .status = MethodStatus::kRuledOut,
-            .least_seconds = slow->seconds,
+            .least_seconds = trials_.least_seconds(method, all[lengths.size()]),
             .attempts = row.attempts};
   }
 
@@ -224,8 +288,7 @@ class MethodSearch {
 
   void race_to_target(std::vector<Method> others) {
     std::map<std::string, double> pace;  // timing comes first, since it finds invalid methods soon
-    for (const Method& method : others)
-      pace[method.name] = trials_.costs(method, all_lengths()).back().seconds;
+    for (const Method& method : others) pace[method.name] = pace_of(method);
     std::ranges::stable_sort(others, {}, [&](const Method& method) { return pace[method.name]; });
     set_reference(trials_.length().steps);
     std::vector<MethodAnswer>& rows = answer_.methods = {shortest_run(baseline_, INFINITY)};
@@ -251,26 +314,20 @@ class MethodSearch {
 
   // ---- The best run on a budget
 
-  // Returns the share of the budget that a run takes. Only all-reduce surely ends with one model.
-  double budget_share(const Method& method, std::int64_t steps) {
-    const RunCost own = trials_.costs(method, {steps}, /*may_train=*/true).front();
-    const sim::RuleConfig& last =
-        algorithm_of(method.scenario, phases_run(method.scenario) - 1).rule;
-    const RunCost more =
-        std::holds_alternative<sim::Centralized::Config>(last) ? RunCost{} : trials_.average();
-    return design_.time ? (own.seconds + more.seconds) / base::seconds(*design_.time)
-                        : (own.bytes + more.bytes) / static_cast<double>(design_.traffic->count);
+  double budget_share(const RunCost& cost) const {
+    return design_.time ? cost.seconds / base::seconds(*design_.time)
+                        : cost.bytes / static_cast<double>(design_.traffic->count);
   }
 
-  // Returns the most steps that fit, to within 0.5 %, or 0. It scales the length by the budget's
-  // share while that halves the bracket, and otherwise bisects.
-  std::int64_t steps_that_fit(const Method& method) {
+  // Returns the most steps that fit, to within 0.5 %; 0 if none do, and nothing if over `most` do.
+  // It scales the length by the budget's share a few times, and then bisects.
+  std::optional<std::int64_t> steps_that_fit(const Method& method, double rate) {
     const std::int64_t most = kMaxBudgetLength * trials_.length().steps;
     const auto least = static_cast<std::int64_t>(4 * method.scenario.phase.size() + 1);
     std::int64_t fits = least - 1, exceeds = most + 1,
                  steps = std::max(least, trials_.length().steps);
     for (int round = 0; exceeds - fits > std::max<std::int64_t>(1, fits / 200); ++round) {
-      const double share = budget_share(method, steps);
+      const double share = budget_share(trials_.full_cost(method, steps, rate));
       (share <= 1 ? fits : exceeds) = steps;
       const double scaled = static_cast<double>(steps) / share * (share <= 1 ? 1.002 : 0.998);
       const double guess = round < 4 || exceeds > most
@@ -278,22 +335,34 @@ class MethodSearch {
                                : static_cast<double>(fits + exceeds) / 2;
       steps = std::max(fits + 1, std::min<std::int64_t>(std::llround(guess), exceeds - 1));
     }
-    if (exceeds > most)
-      design_.options.reject(design_.time ? "time" : "traffic",
-                             fmt::format("gives {} over {} times the scenario's length",
-                                         method.name, kMaxBudgetLength),
-                             "expected a smaller budget, or a longer scenario if you mean it");
+    if (exceeds > most) return std::nullopt;
     return fits < least ? 0 : fits;
+  }
+
+  // If the cost depends on the training, the length is fitted again at the tuned rate.
+  std::optional<std::int64_t> budget_length(const Method& method) {
+    auto steps = steps_that_fit(method, method.scenario.optimizer.learning_rate.peak);
+    if (method.coupling == Coupling::kBoth && steps > 0)
+      steps = steps_that_fit(method, climb(method, *steps).rate);
+    if (steps) return steps;
+    const std::string cause =
+        fmt::format("gives {} over {} times the scenario's length", method.name, kMaxBudgetLength);
+    if (!method.is_built_in || &method == &baseline_)
+      design_.options.reject(design_.time ? "time" : "traffic", cause,
+                             "expected a smaller budget, or a longer scenario if you mean it");
+    note_once(fmt::format("The budget {}, so that method wasn't tried.", cause));
+    return std::nullopt;
   }
 
   void compare_on_budget(const std::vector<Method>& others) {
     std::vector<std::pair<const Method*, std::int64_t>> lengths = {
-        {&baseline_, steps_that_fit(baseline_)}};
+        {&baseline_, budget_length(baseline_).value_or(0)}};
     if (lengths.front().second == 0)
       design_.options.reject(design_.time ? "time" : "traffic",
                              "is too small for any run of the baseline " + baseline_.name,
                              "expected a larger budget, or another baseline");
-    for (const Method& method : others) lengths.emplace_back(&method, steps_that_fit(method));
+    for (const Method& method : others)
+      if (const auto steps = budget_length(method)) lengths.emplace_back(&method, *steps);
     set_reference(lengths.front().second);
     std::map<std::string, double> score;
     for (const auto& [method, steps] : lengths) {
@@ -305,6 +374,10 @@ class MethodSearch {
       if (std::isfinite(mean_of_seeds(tuned.scores))) test(row, steps, tuned);
       if (!std::isfinite(row.value))
         row = {*method, steps == 0 ? MethodStatus::kTooCostly : MethodStatus::kDiverged};
+      else if (const double share = budget_share(row.measured->cost); share > 1.02)
+        note_once(fmt::format(
+            "The cost of {} depends on its training, and came to {:.2f} times the budget.",
+            method->name, share));
       score[method->name] = row.measured ? mean_of_seeds(tuned.scores) : -INFINITY;
     }
     award_by_accuracy(*std::ranges::max_element(
@@ -326,11 +399,17 @@ class MethodSearch {
     award([&](const MethodAnswer& row) {
       return row.measured && !loses_to(row, leader) && !loses_to(row, rows.front());
     });
+    // Among ties, the search's leader comes first, since choosing by the fresh seeds would bias
+    // them.
+    std::ranges::stable_sort(rows, {}, [&](const MethodAnswer& row) {
+      return std::pair(row.status,
+                       row.status == MethodStatus::kTie && row.method.name != leader.method.name);
+    });
   }
 
   const ComparisonDesign& design_;
   ComparisonTrials& trials_;
-  const Method& baseline_;
+  Method baseline_;
   TunedRate reference_;
   ComparisonAnswer answer_;
 };

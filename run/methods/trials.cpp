@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <cmath>
 #include <utility>
 #include <variant>
@@ -12,7 +11,9 @@
 #include "base/errors.h"
 #include "base/hash.h"
 #include "base/joined.h"
+#include "base/option_names.h"
 #include "run/compare/answer_files.h"
+#include "run/notes/starvation.h"
 #include "run/result_header.h"
 #include "run/timing/retiming.h"
 #include "scenarios/loading/load.h"
@@ -38,7 +39,7 @@ std::string short_hash(const std::string& text) {
 
 // The name of a point with axes isn't one for an arm, and it may be too long.
 std::string file_prefix(const std::string& name) {
-  constexpr std::size_t kLongest = 28;
+  constexpr std::size_t kLongest = 22;
   if (name.size() <= kLongest && scenarios::is_arm_name(name)) return name;
   return scenarios::value_label({name, {}}).substr(0, kLongest - 9) + "-" + short_hash(name);
 }
@@ -70,11 +71,37 @@ scenarios::ClusterConfig any_cluster(const scenarios::ClusterConfig& real) {
   return cluster;
 }
 
+// It only saves timing-only runs in the search. The answer's times have all fresh seeds.
+bool has_random_times(const Method& method) {
+  const scenarios::ClusterConfig& cluster = method.scenario.cluster;
+  return method.coupling != Coupling::kNone ||
+         !std::holds_alternative<sim::Constant>(cluster.jitter) ||
+         (cluster.step_time && !std::holds_alternative<sim::Constant>(cluster.step_time->spread)) ||
+         !std::holds_alternative<sim::NoStragglers>(cluster.stragglers);
+}
+
+std::string rate_label(double rate) {
+  const std::string whole = fmt::format("{}", rate), rounded = fmt::format("{:.4g}", rate);
+  return whole == rounded ? whole : rounded + "-" + short_hash(whole);
+}
+
+bool has_any(const std::string& note, std::initializer_list<std::string_view> parts) {
+  return std::ranges::any_of(parts,
+                             [&](auto part) { return note.find(part) != std::string::npos; });
+}
+
+bool is_caused_by_trials(const std::string& note) {
+  return has_any(note, {"but not part of this sweep", "timing-only run", "no complete result",
+                        "vary topology.seed", "the butterfly all-reduce was checked",
+                        "cluster.network.bucket has no effect", "since no gradient is clipped",
+                        "since the run builds no model"});
+}
+
 ResultFile read_trial(const fs::path& path) {
   const auto refuse = [&](const std::string& what) {
-    base::refuse_file(
-        path.string(), what + ", so the methods can't be compared",
-        "remove the cause or the method, and repeat the call with the option to retry failed runs");
+    base::refuse_file(path.string(), what + ", so the methods can't be compared",
+                      "remove that method, or the cause, and then repeat the call with " +
+                          std::string(base::spelled({"--retry-failed", "retry_failed=True"})));
   };
   if (!fs::exists(path)) refuse("this run couldn't start");
   ResultFile file = results::read_result(path, results::Contents::kWithoutEvents);
@@ -145,10 +172,15 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
   step_seconds_ = static_cast<double>(std::ranges::min(file.cluster.step_ns)) / 1e9;
   ratio_ = file.summary.totals.simulated_seconds / (steps * step_seconds_) - 1;
   collective_ = collective_of(plain.scenario, file);
-  average_ = average_cost(plain.scenario, file);
+  sim::Cluster cluster = in_step(recorded_cluster(plain.scenario, file), 0);
+  const auto one_piece =
+      all_reduce_cost(cluster, cluster.all_reduce, cluster.message_size).duration;
+  cluster.bucket = kDdpBucket;
+  gains_by_buckets_ =
+      gradient_cost(cluster, cluster.all_reduce, cluster.message_size).duration < one_piece;
   if (const auto* workload = std::get_if<scenarios::NetworkWorkload>(&design.base.workload)) {
     const std::int64_t samples =
-        std::llround(length_.steps_per_epoch) * workload->batch_size * nodes(design.base.topology);
+        std::llround(length_.steps_per_epoch) * workload->batch_size * clients(design.base);
     validation_samples_ = workload->validation_samples > 0
                               ? workload->validation_samples
                               : std::clamp<std::int64_t>(samples / 5, 1, kMaxValidationSamples);
@@ -200,10 +232,10 @@ std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpos
   bool is_new = false;
   for (const Trial& trial : trials) {
     const std::string length = trial.steps == 0 ? "whole" : std::to_string(trial.steps);
-    const std::string end =
-        purpose == Purpose::kTiming
-            ? "timing"
-            : fmt::format("lr{:.4g}{}", trial.rate, purpose == Purpose::kTest ? "-test" : "");
+    const std::string end = purpose == Purpose::kTiming
+                                ? "timing"
+                                : fmt::format("lr{}{}", rate_label(trial.rate),
+                                              purpose == Purpose::kTest ? "-test" : "");
     const std::string& arm =
         next.arms.emplace_back(fmt::format("{}-{}-{}", file_prefix(method.name), length, end));
     text += fmt::format("[[arms]]\nname = \"{}\"\n", arm);
@@ -243,21 +275,40 @@ double ComparisonTrials::value_of(const ResultFile& file) {
   return quantity_of(file, criterion_.metric).value_or(results::kNone);
 }
 
-std::vector<RunCost> ComparisonTrials::costs(const Method& method,
-                                             const std::vector<std::int64_t>& steps,
-                                             bool may_train) {
-  const bool needs_training = method.coupling == Coupling::kBoth;
-  std::vector<Trial> trials;
-  std::vector<RunCost> all;
-  for (const std::int64_t count : steps) {
-    trials.push_back({count, method.scenario.optimizer.learning_rate.peak});
-    if (needs_training && !may_train) all.push_back({static_cast<double>(count) * step_seconds_});
+std::vector<fs::path> ComparisonTrials::timings(const Method& method, std::int64_t steps) {
+  std::vector<std::uint64_t> seeds = design_.fresh_seeds();
+  if (!has_random_times(method)) seeds.resize(1);
+  return run(method, Purpose::kTiming, {{steps, method.scenario.optimizer.learning_rate.peak}},
+             seeds);
+}
+
+double ComparisonTrials::least_seconds(const Method& method, std::int64_t steps) {
+  if (method.coupling == Coupling::kBoth) return static_cast<double>(steps) * step_seconds_;
+  const std::vector<fs::path> paths = timings(method, steps);
+  double sum = 0;
+  for (const fs::path& path : paths) sum += cost_of(read_trial(path)).seconds;
+  return sum / static_cast<double>(paths.size());
+}
+
+RunCost ComparisonTrials::full_cost(const Method& method, std::int64_t steps, double rate) {
+  const std::vector<fs::path> paths =
+      method.coupling == Coupling::kBoth
+          ? run(method, Purpose::kSearch, {{steps, rate}}, {design_.base.seed})
+          : timings(method, steps);
+  const bool ends_together = std::holds_alternative<sim::Centralized::Config>(
+      algorithm_of(method.scenario, phases_run(method.scenario) - 1).rule);
+  RunCost mean;
+  for (const fs::path& path : paths) {
+    const ResultFile file = read_trial(path);
+    // A run that has diverged stands for a whole one.
+    const double share =
+        static_cast<double>(steps) / static_cast<double>(paths.size()) /
+        static_cast<double>(std::max<std::int64_t>(1, file.summary.totals.steps_done));
+    mean.add(cost_of(file), share);
+    if (!ends_together)
+      mean.add(average_cost(method.scenario, file), 1 / static_cast<double>(paths.size()));
   }
-  if (!all.empty()) return all;
-  for (const fs::path& path : run(method, needs_training ? Purpose::kSearch : Purpose::kTiming,
-                                  trials, {design_.base.seed}))
-    all.push_back(cost_of(read_trial(path)));
-  return all;
+  return mean;
 }
 
 std::vector<double> ComparisonTrials::scores(const Method& method, std::int64_t steps,
@@ -291,14 +342,12 @@ Measured ComparisonTrials::measure(const Method& method, std::int64_t steps, dou
     const ResultFile training = read_trial(trained[s]), timing = read_trial(timed[s]);
     measured.values.push_back(value_of(training));
     if (!std::isfinite(measured.values.back())) continue;
-    const RunCost own = cost_of(timing);
-    const RunCost last = ends_apart(training) ? average_cost(method.scenario, timing) : RunCost{};
-    measured.cost.seconds += share * (own.seconds + last.seconds);
-    measured.cost.bytes += share * (own.bytes + last.bytes);
-    add_to_curve(measured, course_of(training, criterion_.metric), timing,
-                 own.seconds + last.seconds, share);
+    RunCost own = cost_of(timing);
+    if (ends_apart(training)) own.add(average_cost(method.scenario, timing));
+    measured.cost.add(own, share);
+    add_to_curve(measured, course_of(training, criterion_.metric), timing, own.seconds, share);
     if (s > 0) continue;
-    measured.first_seconds = own.seconds + last.seconds;
+    measured.first_seconds = own.seconds;
     for (const ResultFile* file : {&training, &timing})
       for (const std::string& note : file->notes)
         if (!is_caused_by_trials(note) && std::ranges::count(measured.notes, note) == 0)
@@ -314,15 +363,8 @@ Scenario ComparisonTrials::scenario_of(const Method& method, const Measured& mea
   return scenario;
 }
 
-bool is_caused_by_trials(const std::string& note) {
-  constexpr std::array kParts = {"but not part of this sweep",
-                                 "timing-only run",
-                                 "no complete result",
-                                 "vary topology.seed",
-                                 "the butterfly all-reduce was checked",
-                                 "cluster.network.bucket has no effect"};
-  return std::ranges::any_of(
-      kParts, [&](const char* part) { return note.find(part) != std::string::npos; });
+bool is_noise_of_trials(const std::string& note) {
+  return is_caused_by_trials(note) || has_any(note, {kStarvedNote, kStaleNote, kUnreadNote});
 }
 
 }  // namespace consim::run

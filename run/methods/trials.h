@@ -1,7 +1,7 @@
 // Runs the trials of a comparison of methods as sweeps, and reads their results.
 //
 //   ComparisonTrials trials(design, "results", execute);        // times the baseline once
-//   trials.costs(method, {96, 160}).back().seconds;
+//   trials.least_seconds(method, 160);
 //   trials.scores(method, 160, {0.2, 0.4}, {1});          // on validation samples
 //   trials.measure(method, 160, 0.4);                     // with fresh seeds, on the test samples
 //
@@ -19,6 +19,8 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "run/methods/design.h"
@@ -37,6 +39,11 @@ using ExecuteTrials = std::function<void(const TrialSweep&)>;
 
 struct RunCost {
   double seconds = 0, bytes = 0;  ///< simulated time, and the traffic of all nodes
+
+  void add(const RunCost& other, double weight = 1) {
+    seconds += weight * other.seconds;
+    bytes += weight * other.bytes;
+  }
 };
 
 /// A method's runs with the fresh seeds. Its cost includes the average that ends with one model.
@@ -60,19 +67,20 @@ class ComparisonTrials {
   /// Returns the baseline's communication time over its compute time.
   double communication_ratio() const { return ratio_; }
   const std::string& collective() const { return collective_; }
-  /// Returns the cost of one exact average of the models.
-  const RunCost& average() const { return average_; }
+  /// Returns whether kDdpBucket makes an all-reduce of gradients end sooner than one piece does.
+  bool gains_by_buckets() const { return gains_by_buckets_; }
   std::int64_t validation_samples() const { return validation_samples_; }
   /// Returns the criterion without its tolerance. Requires an earlier call of scores().
   const Criterion& criterion() const { return criterion_; }
   /// Returns the number of trainings so far, and their steps in multiples of the given length.
   std::pair<std::size_t, double> effort() const;
 
-  /// Returns the cost of each length, without the final average. If only a training can tell it
-  /// (Coupling::kBoth), returns that of the computation, which is a lower bound, unless
-  /// `may_train`.
-  std::vector<RunCost> costs(const Method& method, const std::vector<std::int64_t>& steps,
-                             bool may_train = false);
+  /// Returns the mean time of this length with the fresh seeds, without the final average. If only
+  /// a training can tell it (Coupling::kBoth), returns that of the computation, a lower bound.
+  double least_seconds(const Method& method, std::int64_t steps);
+  /// Returns the cost with a final average, unless the method ends with all-reduce. `rate` matters
+  /// only for Coupling::kBoth, which is trained with one seed for it.
+  RunCost full_cost(const Method& method, std::int64_t steps, double rate);
   /// Returns the metric for each rate and then each seed, with the sign that makes more better, and
   /// −∞ for a run that has diverged.
   std::vector<double> scores(const Method& method, std::int64_t steps,
@@ -96,6 +104,7 @@ class ComparisonTrials {
   std::vector<std::filesystem::path> run(const Method& method, Purpose purpose,
                                          const std::vector<Trial>& trials,
                                          const std::vector<std::uint64_t>& seeds);
+  std::vector<std::filesystem::path> timings(const Method& method, std::int64_t steps);
   double value_of(const results::ResultFile& file);
 
   const ComparisonDesign& design_;
@@ -104,14 +113,18 @@ class ComparisonTrials {
   GivenLength length_;
   double ratio_ = 0, step_seconds_ = 0;
   std::string collective_;
-  RunCost average_;
+  bool gains_by_buckets_ = false;
   std::int64_t validation_samples_ = 0;
   Criterion criterion_;
   std::map<std::filesystem::path, std::int64_t>
       trained_steps_;  ///< of every run so far; 0 if timing-only
 };
 
-/// Returns whether a note of a trial or its sweep is about the comparison's own doing.
-bool is_caused_by_trials(const std::string& note);
+/// Is in the note on a hyperparameter of custom code that a run hasn't read.
+inline constexpr std::string_view kUnreadNote = "since no function has read it";
+
+/// Returns whether a note of a trial or its sweep is about the comparison's own doing, or is left
+/// to the answer.
+bool is_noise_of_trials(const std::string& note);
 
 }  // namespace consim::run

@@ -191,8 +191,9 @@ bool check_baseline(const StudyDesign& design, Paths paths, const std::vector<st
   const auto add = [&](const std::vector<std::uint64_t>& some, const std::string& fault,
                        const std::string& advice) {
     if (!some.empty())
-      problems.push_back(
-          fmt::format("The all-reduce baseline {} with {}{}.", fault, seeds_text(some), advice));
+      problems.push_back(fmt::format("{} {} with {}{}.",
+                                     arm.name == "all-reduce" ? "The all-reduce baseline" : "DDP",
+                                     fault, seeds_text(some), advice));
   };
   if (arm.status == kDiverged)
     add(incomplete, "diverges", "; lower the learning rate, or add a warm-up");

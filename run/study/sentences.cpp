@@ -206,10 +206,11 @@ std::string gradients_sentence(const StudyAnswer& answer, const StudyDesign& des
       outcome_text(answer, *answer.gradients));
   if (!answer.is_ddp_better) return text;
   return fmt::format(
-      "{} Both average exactly, so this gap comes from {}. The verdicts below "
+      "{} Both average exactly, so {} from {}. The verdicts below "
       "measure only the effect of the distance, and a harmless arm can therefore be worse than "
       "DistributedDataParallel.",
-      text, listed(design.ddp_differences));
+      text, answer.gradients->is_acceptable() ? "this gap comes" : "such a gap would come",
+      listed(design.ddp_differences));
 }
 
 bool has_random_graph(const StudyDesign& design) {

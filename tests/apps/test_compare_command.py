@@ -1,7 +1,8 @@
 """`consim compare`, against sweeps and runs that are written by hand.
 
-The objective is a noisy quadratic, on which a run takes milliseconds. Its nodes have different Hessians, so that local
-steps bias the averaged model, and its loss falls with the length of the run and has a best learning rate.
+The objective is a noisy quadratic, on which a run takes milliseconds. Its loss falls with the length of the run, and
+has a best learning rate. With SGD, the averaged model is the same for every method that preserves the mean. With Adam,
+it isn't, since each node rescales its own gradient.
 """
 
 import json
@@ -158,6 +159,39 @@ class Verdicts(CompareTest):
         self.assertEqual((answer["baseline"], sorted(rows_of(answer))), ("gossip", sorted(METHODS)))
         self.assert_rows_are_runs(answer, METHODS)
 
+    def test_rare_slow_steps_neither_rule_out_twins_nor_break_a_budget(self):
+        twins = dict.fromkeys("ab", METHODS["local"])
+        words = ("--seeds", 2, "--rates", 0.2, "--tolerance", "30%")
+        words += ("--set=cluster.jitter={kind='transient',probability=0.01,factor=50}", "--set=seed=2")
+        answer = self.compare(twins, *words, "--lengths", 1)
+        self.assertEqual([rows_of(answer)[name]["result"] for name in twins], ["tie", "tie"])
+        self.assertLessEqual(max(row["seconds"] for row in self.compare(twins, *words, "--time", "3s")["methods"]), 3)
+
+    def test_a_biased_method_misses_the_target_and_another_workload_is_named(self):
+        """With non-IID data, the mean of the nodes' Adam steps doesn't vanish at the minimum."""
+        base = BASE.replace("noise = 1.0", "noise = 0.1, heterogeneity = 9.0") + 'optimizer.kind = "adam"'
+        methods = {"local": METHODS["local"], "easy": METHODS["local"] + "\nset.workload.heterogeneity = 0.0"}
+        answer = self.compare(
+            methods, "--seeds", 2, "--lengths", "2,4", "--tolerance", "0.01%", "--complete", base=base
+        )
+        self.assertEqual(rows_of(answer)["local"]["result"], "misses the target")
+        self.assertRegex(" ".join(answer["caveats"]), "easy has another workload.*workload.heterogeneity")
+
+    def test_ddp_has_buckets_where_they_save_time_unless_the_scenario_decides(self):
+        ddp, large = "{kind='allreduce',average='gradients'}", "--set=cluster.message_size='200 MB'"
+        slow = (large, "--set=cluster.step_time='1 s'")
+        for more, bucket in (
+            ((large,), "0 B"),
+            (slow, "25 MiB"),
+            ((*slow, "--set=cluster.network.bucket='0 B'"), "0 B"),
+        ):
+            answer = self.compare(
+                {"a": ddp}, "--seeds", 2, "--lengths", 1, "--rates", 0.2, *more, folder=str(len(more))
+            )
+            self.assert_rows_are_runs(answer, {"ddp": ddp}, *more, f"--set=cluster.network.bucket='{bucket}'")
+        server = ("--set=cluster.network.server_bandwidth='1 GB/s'", "--seeds", 2, "--lengths", 1, "--rates", 0.2)
+        self.assertEqual(self.compare({"a": ddp}, *slow, *server)["all_reduce"], "server")  # it allows no buckets
+
     def test_a_rate_at_the_edge_of_its_grid_is_flagged(self):
         answer = self.compare({"local": METHODS["local"]}, "--seeds", 2, "--lengths", 1, "--rates", "0.001,0.002")
         self.assertEqual(
@@ -204,6 +238,10 @@ class Verdicts(CompareTest):
                 self.assertEqual(done.returncode, 0, done.stderr)
                 answer, compared = json.loads(done.stdout), compared + 1
                 loss, seconds, _ = self.alone(self.folder / name / "recommended.toml")
+                [shared] = (self.folder / name).glob("*/own-40-lr0.01-test,seed=1001.h5")
+                with h5py.File(shared) as first, h5py.File(self.folder / "a.h5") as second:
+                    distances = [one["steps/consensus_distance"][:] for one in (first, second)]
+                numpy.testing.assert_allclose(*distances, atol=1e-12)
                 # With jitter, sums over nodes have another order, and so other rounding errors in float64.
                 self.assertAlmostEqual(loss, answer["methods"][0]["values"][0], delta=1e-12 * loss)
                 self.assertAlmostEqual(seconds, answer["seconds"], delta=1e-9)  # the clock's 1 ns

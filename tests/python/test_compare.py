@@ -68,6 +68,17 @@ class Comparisons(InFolder):
         stored = consim.open_result(next((self.folder / "out/trainings").glob(f"adam-{row.steps}-*-test,seed=1001.h5")))
         self.assertEqual(list(stored.steps.learning_rate), list(alone.steps.learning_rate))
 
+    def test_an_arm_varies_a_param_that_only_it_reads(self):
+        def smooth(logits, labels, context):
+            return F.cross_entropy(logits, labels, label_smoothing=context.params["eps"])
+
+        arms = {"smooth": {"loss": smooth, "axes": {"params.eps": [0.1, 0.2]}}}
+        more = {**SMALL, "lengths": [1], "params": {"eps": 0.1}, "set": {"optimizer.clip_norm": 0.5}}
+        with warned() as notes:
+            answer = consim.compare(SCENARIO, arms=arms, **TASK, **more, complete=True, output_dir="out")
+        self.assertEqual(sorted(answer.table.index), ["ddp", "smooth,eps=0.1", "smooth,eps=0.2"])
+        self.assertNotIn("no effect", repr([notes, answer.caveats]))
+
     def test_the_command_and_an_executor_give_the_same_answer(self):
         with open("ring.toml", "w") as file:
             file.write(consim._engine.toml(QUADRATIC))
