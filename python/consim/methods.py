@@ -19,6 +19,7 @@ from consim import _engine, runs, studies, sweeps
 from consim._output import metric_names
 from consim._resume import rule_state
 from consim._torch import signals
+from consim.comparisons import Figure
 from consim.context import Params, keyword
 
 if TYPE_CHECKING:
@@ -45,7 +46,7 @@ class Comparison:
         table: A row for each method, from the best to the worst, with its tuned rate, length, metric, time, speedup
             and traffic.
         latex: That table for a paper. It needs the package booktabs.
-        figure: The path of the figure in SVG.
+        figure: The metric against simulated time. `figure.save` writes it as SVG, PDF or PNG.
         recommended: The path of the scenario of the table's first row. Run it with the same `model` and data, and with
             that method's own code, which a file can't hold.
         seconds: The simulated time of that scenario, including its final average.
@@ -62,7 +63,7 @@ class Comparison:
         types = {**dict.fromkeys(_NUMBERS, "float64"), "steps": "Int64"}
         self.table: pandas.DataFrame = pandas.DataFrame(found["methods"]).astype(types).set_index("name")
         self.latex: str = (folder / "comparison.tex").read_text(encoding="utf-8")
-        self.figure: pathlib.Path = folder / "comparison.svg"
+        self.figure: Figure = Figure((folder / "comparison.svg").read_text(encoding="utf-8"))
         self.recommended: pathlib.Path = folder / "recommended.toml"
         self.seconds: float = found["seconds"]
         self.full_runs: float = found["full_runs"]
@@ -71,7 +72,7 @@ class Comparison:
         return self._text.rstrip("\n")
 
     def _repr_html_(self) -> str:
-        return studies.as_html(self._text, self.figure)
+        return studies.as_html(self._text, self.figure.svg)
 
 
 def compare(
@@ -156,7 +157,7 @@ def compare(
     for code in ({}, *codes.values()):
         _require_adjustable({**given, **code}, options)
     folder = pathlib.Path(output_dir).absolute()
-    code_of = functools.partial(_code_of, codes, codes.get(baseline, {}).get("optimizer", given["optimizer"]), given)
+    code_of = functools.partial(_code_of, given, codes, baseline)
     execute = functools.partial(_execute, given, codes, sweeps.Warner(_engine.is_noise_of_trials))
     text, found = _engine.compare(_methods(given, tables, codes), options, str(folder), code_of, execute)
     return Comparison(text, json.loads(found), folder)
@@ -187,12 +188,13 @@ def _methods(given: Mapping[str, Any], tables: Any, codes: Mapping[str, Mapping[
 
 
 def _code_of(
-    codes: Mapping[str, Mapping[str, Any]], usual: Any, given: Mapping[str, Any], arm: str, params: dict[str, Any]
-) -> tuple[Any, bool]:
-    """Returns the instances of an arm's rule or None, and whether its optimizer isn't the `usual` one."""
-    code = {**given, **codes.get(arm, {})}
+    given: Mapping[str, Any], codes: Mapping[str, Mapping[str, Any]], baseline: str, arm: str, params: dict[str, Any]
+) -> tuple[Any, bool, bool]:
+    """Returns the instances of an arm's rule or None, and whether its optimizer and its loss aren't the baseline's."""
+    code, usual = ({**given, **codes.get(name.partition(",")[0], {})} for name in (arm, baseline))
     rule = runs.instance_of(code["rule"], Params(params))
-    return rule and rule_state.Instances(rule), code["optimizer"] is not usual
+    has_own_loss = any(code[name] is not usual[name] for name in ("loss", "step"))
+    return rule and rule_state.Instances(rule), code["optimizer"] is not usual["optimizer"], has_own_loss
 
 
 def _execute(given: Mapping[str, Any], codes: Mapping[str, Any], warn: sweeps.Warner, method: str, *sweep: Any) -> None:

@@ -92,7 +92,8 @@ class Study:
         return self._text.rstrip("\n")
 
     def _repr_html_(self) -> str:
-        return as_html(self._text, self.figure)
+        figure = self.figure.read_text(encoding="utf-8") if self.figure and self.figure.exists() else ""
+        return as_html(self._text, figure)
 
 
 def study(
@@ -192,10 +193,9 @@ def _sweep_arguments(
     return dict(bound.arguments)
 
 
-def as_html(text: str, figure: pathlib.Path | None) -> str:
+def as_html(text: str, svg: str) -> str:
     """Returns an answer and its figure for a notebook."""
-    drawing = figure.read_text(encoding="utf-8") if figure and figure.exists() else ""
-    return f'<pre style="white-space: pre-wrap">{html.escape(text)}</pre>{drawing}'
+    return f'<pre style="white-space: pre-wrap">{html.escape(text)}</pre>{svg}'
 
 
 def set_options(options: Any, *values: tuple[str, Any, str]) -> None:

@@ -53,8 +53,8 @@ GivenMethods given_methods(const SweepSource& source, const nb::dict& set, const
   throw for_python(error);
 }
 
-// `code_of` returns the rule's instances or None, and whether there is another optimizer, for an
-// arm and its params.
+// `code_of` returns the rule's instances or None, and whether there is another optimizer and
+// another loss, for an arm and its params.
 void give_code(GivenMethods& given, const nb::callable& code_of) {
   for (run::Method& method : given.methods) {
     nb::dict params;
@@ -62,6 +62,7 @@ void give_code(GivenMethods& given, const nb::callable& code_of) {
       params[name.c_str()] = to_python(description::parse_value(text, {}).value());
     const nb::object code = code_of(arm_of(method), params);
     method.has_own_optimizer = nb::cast<bool>(code[1]);
+    method.has_own_loss = nb::cast<bool>(code[2]);
     if (code[0].is_none()) continue;
     const auto rule = std::make_shared<PythonRule>(code[0]);
     put_rule({rule->name(), rule}, method.scenario);

@@ -25,6 +25,7 @@ using scenarios::Scenario;
 
 constexpr std::int64_t kMaxSearchSeeds = 250;
 constexpr std::uint64_t kFirstFreshSeed = 1000;  // above the scenario's, as in a study
+constexpr const char* kCollectiveKey = "cluster.network.collective";
 constexpr const char* kBucketKey = "cluster.network.bucket";
 constexpr int kRateDoublings = 6;
 
@@ -34,11 +35,14 @@ std::vector<std::uint64_t> seeds_from(std::uint64_t first, std::int64_t count) {
   return seeds;
 }
 
-Scenario with_used_collective(Scenario scenario) {
+// Unless the user has named one, the all-reduce is the fastest.
+Scenario with_collective(Scenario scenario, bool is_named_in_base) {
   scenarios::NetworkConfig& network = scenario.cluster.network;
-  if (network.collective == sim::AllReduce::kFastest &&
-      (network.server_bandwidth || std::holds_alternative<sim::StoreFabric>(network.fabric)))
-    network.collective = scenarios::NetworkConfig{}.collective;
+  const bool is_named = is_named_in_base || scenario.overridden.contains(kCollectiveKey) ||
+                        network.collective != scenarios::NetworkConfig{}.collective;
+  if (!is_named && !network.server_bandwidth &&
+      !std::holds_alternative<sim::StoreFabric>(network.fabric))
+    network.collective = sim::AllReduce::kFastest;
   scenario.output.path.reset();
   return scenario;
 }
@@ -163,26 +167,24 @@ GivenMethods load_methods(scenarios::SweepRequest sweep) {
     base::refuse_file(file, "has a table [tune], but a comparison tunes the learning rate itself",
                       "remove it; to try other hyperparameters, give an arm axes");
   GivenMethods given{(sweep.file.parent_path() / parsed.base).string(), {}, {}};
-  sweep.complete_base = [&, others = sweep.complete_base](const scenarios::NamedText& base) {
-    std::vector<std::string> changes = others ? others(base) : std::vector<std::string>();
-    const description::Value written = description::parse_document(base.text, base.file.string());
-    given.names_bucket = find_value(written, kBucketKey) != nullptr;
-    if (!find_value(written, "cluster.network.collective"))
-      changes.emplace_back("cluster.network.collective=\"fastest\"");
-    return changes;
-  };
+  const description::Value written = description::parse_document(
+      sweep.base_text ? *sweep.base_text
+                      : scenarios::named_text(parsed.base, sweep.file.parent_path()).text,
+      given.file);
+  const bool names_collective = find_value(written, kCollectiveKey) != nullptr;
+  given.names_bucket = find_value(written, kBucketKey) != nullptr;
   for (const scenarios::SweepPoint& point : scenarios::load_sweep(sweep)) {
     if (point.name != point.name_without_seed && !point.name_without_seed.empty())
       base::refuse_file(file, "varies the seed, but a comparison chooses its own seeds",
                         "remove that axis, and use the option seeds");
     if (!point.name_without_seed.empty())
-      given.methods.push_back({point.name, with_used_collective(point.scenario)});
+      given.methods.push_back({point.name, with_collective(point.scenario, names_collective)});
   }
   Table plain = std::get<Table>(description::parse_document(*sweep.text, file).data);
   std::erase_if(plain.entries,
                 [](const auto& one) { return one.key == "arms" || one.key == "axes"; });
   sweep.text = print_document(plain);
-  given.base = with_used_collective(scenarios::load_sweep(sweep).front().scenario);
+  given.base = with_collective(scenarios::load_sweep(sweep).front().scenario, names_collective);
   given.names_bucket |= given.base.overridden.contains(kBucketKey);
   return given;
 }

@@ -49,7 +49,8 @@ enum class Coupling : std::uint8_t {
 struct Method {
   std::string name;
   scenarios::Scenario scenario;
-  bool has_own_optimizer = false;  ///< whether the caller gives it another one than the baseline's
+  /// Whether the caller gives it another optimizer, or another loss, than the baseline's.
+  bool has_own_optimizer = false, has_own_loss = false;
   Coupling coupling = Coupling::kNone;  ///< set by design_comparison()
   bool is_built_in = false;
 };

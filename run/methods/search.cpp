@@ -103,20 +103,23 @@ class MethodSearch {
 
   // ---- Tuning
 
-  std::size_t first_rate(const Method& method, const Numbers& rates) const {
+  std::size_t first_rate(const Method& method, std::int64_t steps, const Numbers& rates) {
     const scenarios::OptimizerConfig &own = method.scenario.optimizer,
                                      &usual = baseline_.scenario.optimizer;
     const bool is_alike = !method.has_own_optimizer && own.rule.index() == usual.rule.index() &&
                           own.learning_rate.peak == usual.learning_rate.peak;
-    const double start = is_alike && reference_.rate > 0 ? reference_.rate : own.learning_rate.peak;
+    double start = is_alike && reference_.rate > 0 ? reference_.rate : own.learning_rate.peak;
+    if (!design_.has_budget() && steps > trials_.length().steps)  // that length has come first
+      start = climb(method, trials_.length().steps).rate;
     const auto distance = [&](double rate) { return std::abs(std::log(rate / start)); };
     return static_cast<std::size_t>(std::ranges::min_element(rates, {}, distance) - rates.begin());
   }
 
-  // While all runs diverge, the lowest rate counts as the best.
+  // While all runs diverge, the lowest rate counts as the best. Among rates that are all too high,
+  // noise makes false peaks, so a peak that misses the target needs two worse rates below it.
   TunedRate climb(const Method& method, std::int64_t steps) {
     const Numbers rates = design_.rates_of(method);
-    std::size_t best = first_rate(method, rates);
+    std::size_t best = first_rate(method, steps, rates);
     std::size_t low = best > 0 ? best - 1 : 0, high = std::min(best + 1, rates.size() - 1);
     while (true) {
       const Numbers tried(rates.begin() + static_cast<std::ptrdiff_t>(low),
@@ -125,7 +128,9 @@ class MethodSearch {
       const auto top = std::ranges::max_element(scores);
       if (*top > scores[best - low] || std::isinf(*top))
         best = low + static_cast<std::size_t>(top - scores.begin());
-      const bool falls = best == low && low > 0, rises = best == high && high + 1 < rates.size();
+      const bool is_in_doubt = reference_.rate > 0 && *top < near_miss();
+      const bool falls = best <= low + (is_in_doubt ? 1 : 0) && low > 0,
+                 rises = best == high && high + 1 < rates.size();
       if (!falls && !rises)
         return {rates[best], {*top}, rates.size() > 1 && (best == 0 || best + 1 == rates.size())};
       low -= falls ? 1 : 0;
@@ -133,17 +138,24 @@ class MethodSearch {
     }
   }
 
-  // The best rate of one seed may be unstable with another. It then gives way to the next lower
-  // one.
+  // One seed favors rates at the edge of stability. The next lower rate therefore gets all seeds
+  // too if it was within the tolerance, or if another seed diverges, and the better mean wins.
   TunedRate with_all_seeds(const Method& method, std::int64_t steps, TunedRate tuned) {
-    const Numbers rates = design_.rates_of(method);
     if (std::isinf(tuned.scores.front())) return tuned;
-    for (auto rate = std::ranges::find(rates, tuned.rate);; --rate) {
-      tuned.scores = trials_.scores(method, steps, {*rate}, design_.search_seeds());
-      if (std::isfinite(mean_of_seeds(tuned.scores)) || rate == rates.begin()) return tuned;
-      tuned.rate = *(rate - 1);
-      tuned.is_at_edge = rate - 1 == rates.begin();
+    const Numbers rates = design_.rates_of(method);
+    const double close = tuned.scores.front() - answer_.tolerance;
+    tuned.scores = trials_.scores(method, steps, {tuned.rate}, design_.search_seeds());
+    for (auto rate = std::ranges::find(rates, tuned.rate); rate != rates.begin();) {
+      --rate;
+      const bool is_stable = std::isfinite(mean_of_seeds(tuned.scores));
+      if (is_stable && trials_.scores(method, steps, {*rate}, {design_.base.seed}).front() < close)
+        break;
+      const Numbers scores = trials_.scores(method, steps, {*rate}, design_.search_seeds());
+      if (mean_of_seeds(scores) > mean_of_seeds(tuned.scores))
+        tuned = {*rate, scores, rate == rates.begin()};
+      if (std::isfinite(mean_of_seeds(tuned.scores))) break;
     }
+    return tuned;
   }
 
   // ---- Fresh seeds
@@ -171,12 +183,20 @@ class MethodSearch {
                                  baseline_.name, fault),
              .allowed = "check the data and the learning rate, or add a warm-up"});
     };
-    reference_ = with_all_seeds(baseline_, steps, climb(baseline_, steps));
+    const TunedRate climbed = climb(baseline_, steps);
+    static_cast<Criterion&>(answer_) = trials_.criterion();
+    answer_.set_tolerance(design_.tolerance, climbed.scores.front());  // until the fresh seeds tell
+    reference_ = with_all_seeds(baseline_, steps, climbed);
     require(std::isfinite(mean_of_seeds(reference_.scores)),
             "diverges at all rates that were tried");
     const results::ResultFile first = trials_.search_result(baseline_, steps, reference_.rate);
     require(!analysis::stays_at_chance(first), "stays at chance accuracy");
-    static_cast<Criterion&>(answer_) = trials_.criterion();
+    for (const Method& method : design_.methods)
+      if (method.has_own_loss && answer_.metric.column.find("loss") != std::string::npos)
+        design_.options.reject("metric",
+                               fmt::format("{} has its own loss, so its {} isn't comparable",
+                                           method.name, answer_.metric.column),
+                               "expected a metric that all methods share, such as one of metrics=");
     MethodAnswer& row = answer_.reference = {baseline_};
     row.measured = trials_.measure(baseline_, steps, reference_.rate);
     const double value = mean_of_seeds(row.measured->values);

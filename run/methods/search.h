@@ -4,7 +4,9 @@
 //   const ComparisonAnswer answer = search_methods(design, trials);
 //
 // Tuning is the same for every method and length. From the baseline's best rate, it climbs the grid
-// of rates with one seed, on validation samples, until both neighbors are worse.
+// of rates with one seed, on validation samples, until both neighbors are worse. All seeds then
+// choose between that rate and the next lower one, if it is close. A length
+// above the given one starts from the method's own best rate there.
 //
 // Without a budget, the target is the tuned baseline at the given length, minus the tolerance. The
 // baseline looks for its own shortest run first, and the others follow from the quickest per step.

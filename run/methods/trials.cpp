@@ -364,7 +364,8 @@ Scenario ComparisonTrials::scenario_of(const Method& method, const Measured& mea
 }
 
 bool is_noise_of_trials(const std::string& note) {
-  return is_caused_by_trials(note) || has_any(note, {kStarvedNote, kStaleNote, kUnreadNote});
+  return is_caused_by_trials(note) ||
+         has_any(note, {kStarvedNote, kStaleNote, kUnreadNote, "callbacks aren't called"});
 }
 
 }  // namespace consim::run

@@ -174,7 +174,10 @@ std::string cost_sentence(const StudyAnswer& answer) {
         " Over all seeds, it needs {:.2f} times the time of {}, and {:.2f} times its traffic.",
         time_ratio(answer), rival_name(answer), own.bytes_sent / rival.bytes_sent);
   if (!answer.confirmation && is_all_reduce_as_fast(answer).value_or(false))
-    text += " On this cluster, all-reduce is at least as fast as all of the gossip runs.";
+    text += fmt::format(" On this cluster, {} is at least as fast as all of the gossip runs.",
+                        answer.baseline.simulated_seconds < rival.simulated_seconds
+                            ? "the baseline, which averages parameters,"
+                            : "all-reduce");
   return text;
 }
 

@@ -192,6 +192,14 @@ class Verdicts(CompareTest):
         server = ("--set=cluster.network.server_bandwidth='1 GB/s'", "--seeds", 2, "--lengths", 1, "--rates", 0.2)
         self.assertEqual(self.compare({"a": ddp}, *slow, *server)["all_reduce"], "server")  # it allows no buckets
 
+    def test_the_all_reduce_is_the_fastest_unless_it_is_named(self):
+        for folder, more, expected in (("a", "", "butterfly"), ("b", ",collective='ring'", "ring")):
+            table = f"--set=cluster.network={{latency='10 ms',bandwidth='1 GB/s'{more}}}"
+            answer = self.compare(
+                {"ddp": "{kind='allreduce'}"}, table, "--seeds=2", "--lengths=1", "--rates=0.2", folder=folder
+            )
+            self.assertEqual(answer["all_reduce"], expected)
+
     def test_a_rate_at_the_edge_of_its_grid_is_flagged(self):
         answer = self.compare({"local": METHODS["local"]}, "--seeds", 2, "--lengths", 1, "--rates", "0.001,0.002")
         self.assertEqual(

@@ -78,6 +78,11 @@ class Comparisons(InFolder):
             answer = consim.compare(SCENARIO, arms=arms, **TASK, **more, complete=True, output_dir="out")
         self.assertEqual(sorted(answer.table.index), ["ddp", "smooth,eps=0.1", "smooth,eps=0.2"])
         self.assertNotIn("no effect", repr([notes, answer.caveats]))
+        with self.assertRaisesRegex(consim.InputError, "has its own loss"):
+            consim.compare(SCENARIO, arms=arms, **TASK, **more, metric="test_loss", output_dir="out")
+        with warned() as notes:
+            consim.table("out/trainings", "simulated_seconds")
+        self.assertIn("default cluster", " ".join(notes))
 
     def test_the_command_and_an_executor_give_the_same_answer(self):
         with open("ring.toml", "w") as file:
