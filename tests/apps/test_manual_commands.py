@@ -48,6 +48,7 @@ PYTHON_BLOCKS = {
     "python": (9, "tests/python/test_documentation.py"),
     "result-file": (5, "tests/sim/record/test_reading.py"),
     "timing": (2, "tests/python/test_documentation.py"),
+    "tutorial-compare": (3, "tests/python/test_documentation.py"),
     "tutorial-large": (2, "tests/python/test_documentation.py"),
     "tutorial-launch": (1, "tests/python/test_launch_command.py"),
     "tutorial-python": (5, "tests/python/test_documentation.py"),
@@ -96,10 +97,15 @@ NOT_RUN = {
 DIGITS = " --set workload.dataset=digits --set workload.train_samples=1024 --set workload.augment=false"
 SMALL = " --set 'workload.model={name=\"mlp\",hidden=[8]}'"
 SHORT = " --set run.epochs=4 --set optimizer.learning_rate.warmup_epochs=0"
+FEW_IMAGES = " --set topology.nodes=9 --set run.steps=16 --set workload.test_samples=200" + SMALL
 SHRUNK = {
     r"^consim run (quickstart|mine.toml|ring.toml)": r"\g<0>" + SMALL,
     r"^consim batch topology-study": r"\g<0> --only family=ring,seed=1" + SMALL,
     r"^consim study non-iid-ring.*": r"\g<0> --phases 2 --fractions 1/2 --set topology.nodes=9 --set run.steps=8",
+    r"^consim compare (non-iid-torus|methods.toml).*": r"\g<0> --seeds 2 --rates 0.2 --tolerance 30%" + FEW_IMAGES,
+    r"(compare non-iid-torus|--complete)": r"\g<0> --lengths 1",
+    r"(?<=--time )10s": "0.5s",
+    r"(?<=--traffic )1GB": "1MB",
     r"^consim batch graphs.toml": r"\g<0> --only seed=1 --set run.epochs=1",
     r"^consim run multi30k": r"\g<0> --set workload.data_dir=. --set workload.vocabulary=300 --set run.epochs=2"
     " --set workload.model.width=8 --set run.translations=2 --set workload.tokenised=false",
@@ -107,7 +113,9 @@ SHRUNK = {
     r"--model resnet50( --pixels 224)?": "--model resnet8",
     r"batch scenarios/study/\S+": r"\g<0> --only seed=1" + DIGITS + SMALL + SHORT,
     r"run scenarios/study/\S+": r"\g<0> --set topology.nodes=4" + DIGITS + SMALL + SHORT,
-    r"study scenarios/study/.*": r"\g<0> --dry-run" + DIGITS,
+    r"study scenarios/study/regimes.*": r"\g<0> --dry-run" + DIGITS,
+    r"study scenarios/study/translation.*": r"\g<0> --dry-run --set workload.data_dir=. --set workload.vocabulary=300"
+    " --set workload.model.width=8 --set topology.nodes=4 --set workload.tokenised=false",
     r"estimate scenarios/study/\S+": "estimate sweep.toml",
     r"batch \S+/trade-off.toml": r"\g<0> --only seed=1",
     r"batch \S+/attackers.toml": r"\g<0> --only median,attackers=none,seed=1 --set run.epochs=1",
@@ -140,6 +148,7 @@ FILES = {
 # Files that a page shows: the language of the block, and its index among the blocks of that language.
 SHOWN = {
     "clusters": {"mine.toml": ("toml", -1), "steps.csv": ("text", -1)},
+    "compare": {"methods.toml": ("toml", 0)},
     "cost": {"cost.toml": ("toml", 0)},
     "explain": {"sites.toml": ("toml", 0)},
     "scenario": {"ring.toml": ("toml", 0)},
@@ -246,6 +255,8 @@ class Readme(unittest.TestCase):
         _, explain = blocks(PAGES["README"], "text")
         study = re.search(r"(?m)^> With all-reduce.*\n(>.*\n)+", PAGES["README"])[0]
         table = re.search(r"(?m)^\| Algorithm \| Days.*\n(\|.*\n)+", PAGES["README"])[0]
+        methods = re.search(r"(?m)^> Tuned, ddp.*\n(>.*\n)+", PAGES["README"])[0]
+        self.assertIn(methods, PAGES["compare"])
         for excerpt, page in ((study, "consensus-study"), (explain, "explain"), (table, "tutorial-large")):
             self.assertEqual(set(excerpt.splitlines()) - {"…"} - set(PAGES[page].splitlines()), set())
         self.assertEqual((TOP / "docs/sites.toml").read_text(encoding="utf-8"), blocks(PAGES["explain"], "toml")[0])

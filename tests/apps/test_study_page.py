@@ -51,7 +51,8 @@ def judged(arms, baseline, tolerance):
 
 class StoredAnswers(unittest.TestCase):
     def setUp(self):
-        self.studies = [json.loads(path.read_text()) for path in sorted(FOLDER.glob("regimes/*.json"))]
+        paths = [*FOLDER.glob("regimes/*.json"), FOLDER / "translation.json"]
+        self.studies = [json.loads(path.read_text(encoding="utf-8")) for path in paths]
 
     def test_the_verdicts_follow_from_the_values_of_the_seeds(self):
         for study in self.studies:
@@ -73,6 +74,23 @@ class StoredAnswers(unittest.TestCase):
                 arms = [baseline, *(arm for arm in good if arm["phase"] == choice["phase"])]
                 best = min(arms, key=lambda arm: arm["simulated_seconds"])
                 self.assertEqual((choice["gossips"], choice["fraction"]), (best is not baseline, best["fraction"]))
+
+
+class Translation(unittest.TestCase):
+    def setUp(self):
+        self.study = json.loads((FOLDER / "translation.json").read_text(encoding="utf-8"))
+        self.baseline, self.ring, self.control, self.ddp = self.study["arms"]
+
+    def test_the_page_has_the_table_and_the_scores_of_the_seeds(self):
+        header, *rows = (f"| {' | '.join(row)} |\n" for row in self.study["table"])
+        self.assertIn(f"\n\n{header}|---|{'---:|' * 8}\n{''.join(rows)}\n", PAGE)
+        for row, arm in zip(self.study["table"][1:], self.study["arms"]):
+            self.assertIn(f"| {row[0]} | {' | '.join(f'{value:.2f}' for value in arm['values'])} |\n", PAGE)
+
+    def test_the_page_has_the_paired_differences(self):
+        for better, worse in ((self.control, self.ring), (self.ddp, self.control)):
+            gains = numpy.subtract(better["values"], worse["values"])
+            self.assertIn(f"{gains.mean():.1f} ± {stats.t.ppf(0.975, 2) * stats.sem(gains):.1f} points", PAGE)
 
 
 class Summary(program.ProgramTest):
