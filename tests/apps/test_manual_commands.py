@@ -89,6 +89,7 @@ NOT_RUN = {
     ),
     "measures speed, for minutes and on an idle machine": ("./dev bench", "build/pytorch/bin/python bench/peers.py *"),
     "is a benchmark that needs a current PyTorch": ("python3 bench/large_models.py *", "python3 bench/collectives.py"),
+    "trains for many minutes, with a current PyTorch": ("python3 bench/method_search.py *",),
     "runs tests itself": ("./dev test-all", "./dev stress 60", "ctest --preset release -R NAME"),
     "is a server that doesn't end": ("tensorboard --logdir boards",),
 }
@@ -114,7 +115,7 @@ SHRUNK = {
     r"batch scenarios/study/\S+": r"\g<0> --only seed=1" + DIGITS + SMALL + SHORT,
     r"run scenarios/study/\S+": r"\g<0> --set topology.nodes=4" + DIGITS + SMALL + SHORT,
     r"study scenarios/study/regimes.*": r"\g<0> --dry-run" + DIGITS,
-    r"study scenarios/study/translation.*": r"\g<0> --dry-run --set workload.data_dir=. --set workload.vocabulary=300"
+    r"study scenarios/study/translation.*": r"\g<0> --dry-run --set workload.data_dir=$PWD --set workload.vocabulary=300"
     " --set workload.model.width=8 --set topology.nodes=4 --set workload.tokenised=false",
     r"estimate scenarios/study/\S+": "estimate sweep.toml",
     r"batch \S+/trade-off.toml": r"\g<0> --only seed=1",
