@@ -115,8 +115,8 @@ SHRUNK = {
     r"batch scenarios/study/\S+": r"\g<0> --only seed=1" + DIGITS + SMALL + SHORT,
     r"run scenarios/study/\S+": r"\g<0> --set topology.nodes=4" + DIGITS + SMALL + SHORT,
     r"study scenarios/study/regimes.*": r"\g<0> --dry-run" + DIGITS,
-    r"study scenarios/study/translation.*": r"\g<0> --dry-run --set workload.data_dir=$PWD --set workload.vocabulary=300"
-    " --set workload.model.width=8 --set topology.nodes=4 --set workload.tokenised=false",
+    r"study scenarios/study/translation.*": r"\g<0> --dry-run --set workload.data_dir=$PWD --set topology.nodes=4"
+    " --set workload.vocabulary=300 --set workload.model.width=8 --set workload.tokenised=false",
     r"estimate scenarios/study/\S+": "estimate sweep.toml",
     r"batch \S+/trade-off.toml": r"\g<0> --only seed=1",
     r"batch \S+/attackers.toml": r"\g<0> --only median,attackers=none,seed=1 --set run.epochs=1",
