@@ -74,6 +74,7 @@ nav:
       - install.md
       - tutorial.md
       - tutorial-python.md
+      - tutorial-compare.md
       - tutorial-launch.md
       - tutorial-large.md
       - first-steps.md
@@ -100,6 +101,7 @@ nav:
           - consensus-control.md
           - adding-an-algorithm.md
       - Experiments:
+          - compare.md
           - consensus-study.md
           - sweeps.md
           - executors.md

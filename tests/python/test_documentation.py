@@ -1,5 +1,6 @@
 """The Python examples of README.md, the tutorial, the guides that continue it, and the notebook run in order."""
 
+import ast
 import json
 import os
 import pathlib
@@ -91,6 +92,23 @@ class Documentation(unittest.TestCase):
     def test_the_guide_to_studies_runs(self):
         answer = run_examples(DOCS / "consensus-study.md", {})["answer"]
         self.assertEqual((len(answer.arms), answer.baseline_problems), (5, []))
+
+    def test_the_tutorial_on_comparisons_takes_twelve_lines(self):
+        blocks = re.findall(r"(?ms)^```python\n(.*?)^```$", (DOCS / "tutorial-compare.md").read_text(encoding="utf-8"))
+        others = [
+            one for one in ast.parse("".join(blocks)).body if getattr(one, "name", "") not in ("RelaxLater", "model")
+        ]
+        self.assertLessEqual(sum(one.end_lineno - one.lineno + 1 for one in others), 12)
+
+    def test_the_tutorial_on_comparisons_shows_its_results(self):
+        page = DOCS / "tutorial-compare.md"
+        answer = run_examples(page, {})["answer"]
+        self.assertEqual((answer.winner, list(answer.table.index)), ("relax-later", ["relax-later", "dsgd", "ddp"]))
+        for name, row in answer.table.iterrows():  # the accuracies depend on PyTorch's rounding
+            cells = rf"(?m)^{name} +{row.learning_rate:g} +{row.steps} .* {row.seconds:.3g} +{row.speedup:.2f} "
+            self.assertRegex(page.read_text(encoding="utf-8"), cells)
+        self.assertIn(">relax-later<", pathlib.Path("mine.svg").read_text(encoding="utf-8"))
+        self.assertIn(r"\textbf{relax-later}", answer.latex)
 
     def test_the_readme_runs(self):
         result = run_examples(DOCS.parent / "README.md", {})["result"]

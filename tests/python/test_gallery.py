@@ -57,14 +57,19 @@ class Loop:
 
 
 class Gallery(unittest.TestCase):
-    def run_script(self, name: str) -> dict[str, Any]:
-        """Run a script in a temporary folder, and return its variables."""
+    def run_script(self, name: str, shrunk: tuple[str, str] | None = None) -> dict[str, Any]:
+        """Run a script in a temporary folder, and return its variables. `shrunk` is a text and its replacement."""
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.addCleanup(os.chdir, os.getcwd())
         self.addCleanup(plt.close, "all")
         os.chdir(folder.name)
-        variables = runpy.run_path(str(GALLERY / f"{name}.py"))
+        script = GALLERY / f"{name}.py"
+        if shrunk:
+            text, script = script.read_text(encoding="utf-8"), pathlib.Path(script.name)
+            self.assertIn(shrunk[0], text)
+            script.write_text(text.replace(*shrunk), encoding="utf-8")
+        variables = runpy.run_path(str(script))
         self.assertTrue(os.path.isfile(f"{name}.svg"))
         return variables
 
@@ -106,6 +111,20 @@ class Gallery(unittest.TestCase):
         self.assertTrue(arms[arms.phase == 0].value.is_monotonic_increasing)
         self.assertEqual(set(arms[arms.phase == 1].verdict), {"harmless"})
         self.assertGreater(arms.train_loss["phase-0-uncontrolled"], 1.03 * arms.train_loss["all-reduce"])
+
+    def test_fastest_method(self) -> None:
+        corners = "[0.3, 1, 3, 10, 30, 100], [0.1, 1, 10, 100]", "[0.3, 100], [0.1, 100]"
+        tables = self.run_script("fastest_method", corners)["tables"]
+        first = {at: set(table.index[table.result != "behind"]) for at, table in tables.items()}
+        slow, fast = {(0.3, 0.1): {"local-32"}, (0.3, 100): {"local-32"}}, {(100, 0.1): {"ddp", "gossip"}}
+        self.assertEqual(first, {**slow, **fast, (100, 100): {"gossip"}})
+        for table in tables.values():  # all clusters have the same trainings
+            self.assertEqual(table.value.to_dict(), tables[100, 0.1].value.to_dict())
+            self.assertEqual(table.steps[["ddp", "gossip", "local-32"]].tolist(), [160, 160, 320])
+        # A ring all-reduce sends 2 × 15/16 of the 800 Mbit. Latency and DDP's share of computation add under 2 %.
+        average = 2 * 15 / 16 * 0.8 / 0.3
+        speedup = 160 * average / (320 * 0.1 + 320 / 32 * average)
+        self.assertAlmostEqual(tables[0.3, 0.1].speedup["local-32"] / speedup, 1, delta=0.02)
 
     def test_generalization(self) -> None:
         means = self.run_script("generalization")["means"]
