@@ -319,6 +319,15 @@ void note_overshoot(const std::vector<ComparedRun>& runs, bool is_time,
   }
 }
 
+// See run/methods/trials.h.
+bool is_shared_training(const ComparedRun& run) {
+  const std::filesystem::path folder =
+      std::filesystem::absolute(run.file.summary.path).parent_path();
+  std::error_code absent;
+  return folder.filename() == "trainings" &&
+         exists(folder.parent_path() / "comparison.json", absent);
+}
+
 }  // namespace
 
 std::vector<std::string> overshoot_notes(const std::vector<ComparedRun>& runs,
@@ -441,6 +450,10 @@ std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, co
   CommonPaths paths(runs);
   for (ComparedRun& run : runs) run.scenario = paths.scenario_of(run.file);
   paths.note_versions(note);
+  if (std::ranges::any_of(runs, is_shared_training))
+    note(
+        "a comparison trains on the default cluster, so the times of these runs aren't those of "
+        "its answer");
   return runs;
 }
 

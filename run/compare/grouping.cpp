@@ -53,15 +53,6 @@ std::optional<base::Problem> missing_row(const analysis::Quantity& quantity,
   return problem;
 }
 
-// See run/methods/trials.h.
-bool is_shared_training(const ComparedRun& run) {
-  const std::filesystem::path folder =
-      std::filesystem::absolute(run.file.summary.path).parent_path();
-  std::error_code absent;
-  return folder.filename() == "trainings" &&
-         exists(folder.parent_path() / "comparison.json", absent);
-}
-
 }  // namespace
 
 std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const ComparedKeys& keys,
@@ -77,10 +68,6 @@ std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const 
   assign(keys.columns, &ComparedRun::column);
   std::ranges::for_each(drop_copies(runs), note);
   if (const std::string mixed = numerics_note(runs); !mixed.empty()) note(mixed);
-  if (std::ranges::any_of(runs, is_shared_training))
-    note(
-        "a comparison trains on the default cluster, so the times of these runs aren't those of "
-        "its answer");
   return runs;
 }
 
