@@ -45,7 +45,7 @@ PYTHON_BLOCKS = {
     "model-files": (2, "tests/apps/test_trained_models.py", "tests/apps/test_own_networks.py"),
     "non-iid": (1, "tests/python/test_documentation.py"),
     "own-data": (1, "tests/apps/test_own_data.py"),
-    "python": (9, "tests/python/test_documentation.py"),
+    "python": (10, "tests/python/test_documentation.py"),
     "result-file": (5, "tests/sim/record/test_reading.py"),
     "timing": (2, "tests/python/test_documentation.py"),
     "tutorial-compare": (3, "tests/python/test_documentation.py"),
@@ -99,6 +99,7 @@ DIGITS = " --set workload.dataset=digits --set workload.train_samples=1024 --set
 SMALL = " --set 'workload.model={name=\"mlp\",hidden=[8]}'"
 SHORT = " --set run.epochs=4 --set optimizer.learning_rate.warmup_epochs=0"
 FEW_IMAGES = " --set topology.nodes=9 --set run.steps=16 --set workload.test_samples=200" + SMALL
+FEW_IMAGES += " --set cluster.step_time=1ms --set cluster.message_size=5kB"  # timing-only runs then need no model
 SHRUNK = {
     r"^consim run (quickstart|mine.toml|ring.toml)": r"\g<0>" + SMALL,
     r"^consim batch topology-study": r"\g<0> --only family=ring,seed=1" + SMALL,
