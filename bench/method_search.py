@@ -40,7 +40,7 @@ CLUSTERS: dict[str, Keys] = {
 def methods(nodes: int, periods: list[int]) -> dict[str, Keys]:
     """Returns DDP, local SGD with each period, and four more methods. Built-in ones keep their names."""
     ddp = {"kind": "allreduce", "average": "gradients"}
-    gossip = {"algorithm": {"kind": "dsgd", "order": "combine_then_adapt"}}
+    gossip: Keys = {"algorithm": {"kind": "dsgd", "order": "combine_then_adapt"}}
     gossip["topology"] = {"family": "one_peer_exponential", "nodes": nodes}
 
     def local(period: int) -> Keys:
