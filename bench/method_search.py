@@ -7,6 +7,7 @@ python bench/method_search.py defaults FOLDER    against the best methods of a w
 from __future__ import annotations
 
 import argparse
+import itertools
 import pathlib
 import warnings
 from typing import Any
@@ -21,6 +22,7 @@ EXAMPLE = "non-iid-torus"
 RATES = [0.025, 0.05, 0.1, 0.2, 0.4, 0.8]
 LENGTHS = [0.6, 0.8, 1, 1.25, 1.6, 2, 2.8, 4]  # the defaults of consim.compare, like the next line
 SEEDS, TOLERANCE, TIE = [1, 2, 3], 0.01, 1.1
+FRESH, STUDENT = list(range(1001, 1007)), 2.571  # the 97.5 % point of Student's t for six seeds
 SMALL = {"topology": {"family": "torus", "nodes": 16}, "workload.model.hidden": [32]}
 STEPS = 100
 BUCKET = "cluster.network.bucket"
@@ -88,14 +90,34 @@ def exhaustive(arms: dict[str, Keys], lengths: list[int], folder: pathlib.Path) 
     return accuracy, apart
 
 
+def confirmed(arms: dict[str, Keys], lengths: list[int], accuracy: Any, folder: pathlib.Path) -> Any:
+    """Returns by method and length whether fresh seeds exclude a loss beyond the tolerance, at the best rate."""
+    rates = np.array(RATES)[accuracy.mean(axis=3).argmax(axis=2)]
+    tuned = {
+        f"{name}-{steps}": {**arm, "run.steps": steps, "optimizer.learning_rate.peak": float(rates[m, n])}
+        for m, (name, arm) in enumerate(arms.items())
+        for n, steps in enumerate(lengths)
+    }
+    keys = {**SMALL, **FASTEST, "run.evaluate_every_steps": lengths[-1]}
+    runs = consim.sweep(EXAMPLE, arms=tuned, axes={"seed": FRESH}, set=keys, output_dir=folder, threads=1)
+    names = [f"{name},seed={seed}" for name in tuned for seed in FRESH]
+    values = [0 if one in runs.failures else runs.results[one].evaluations.test_accuracy.iloc[-1] for one in names]
+    fresh = np.reshape(values, (*rates.shape, len(FRESH)))
+    gains = fresh - fresh[0, LENGTHS.index(1)]
+    return gains.mean(axis=2) - STUDENT * gains.std(axis=2, ddof=1) / len(FRESH) ** 0.5 >= -TOLERANCE
+
+
 def search(folder: pathlib.Path) -> None:
-    """Judges an exhaustive sweep by the mean over its seeds, without any code of consim.compare."""
+    """Judges an exhaustive sweep by intervals and by means, without any code of consim.compare."""
     arms, lengths = methods(16, [4, 16]), [round(STEPS * factor) for factor in LENGTHS]
     accuracy, apart = exhaustive(arms, lengths, folder / "sweep")
     tuned = accuracy.mean(axis=3).max(axis=2)
-    reaches = tuned >= tuned[0, LENGTHS.index(1)] - TOLERANCE
+    judges = {
+        "interval": confirmed(arms, lengths, accuracy, folder / "fresh"),
+        "mean": tuned >= tuned[0, LENGTHS.index(1)] - TOLERANCE,
+    }
     one_seed = len(arms) * len(RATES) * sum(LENGTHS)
-    for label, cluster in CLUSTERS.items():
+    for (judge, reaches), (label, cluster) in itertools.product(judges.items(), CLUSTERS.items()):
         keys = {**SMALL, **cluster, "run.steps": STEPS, BUCKET: "25 MB"}
         instant = {"cluster.step_time": "1 ns", "cluster.jitter": {"kind": "none"}, "run.steps": 1, BUCKET: "0 B"}
         average = seconds({**keys, **arms["ddp"], **instant})
@@ -110,7 +132,7 @@ def search(folder: pathlib.Path) -> None:
         ratio, share = times[answer.table.index[0]] / times[winner], answer.full_runs / one_seed
         steps = lengths[reaches[list(arms).index(winner)].argmax()]
         print(
-            f"| {label} | `{winner}`, {steps} steps | {times[winner]:.3g} | {best_of(answer)} | {ratio:.2f} "
+            f"| {judge} | {label} | `{winner}`, {steps} steps | {times[winner]:.3g} | {best_of(answer)} | {ratio:.2f} "
             f"| {100 * share / len(SEEDS):.1f} % | {100 * share:.0f} % |",
             "" if ratio <= TIE and share / len(SEEDS) <= 0.2 else "FAILS",
             flush=True,

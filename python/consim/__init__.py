@@ -27,11 +27,11 @@ if TYPE_CHECKING:
     from consim.exports import Export, export, trace
     from consim.launcher import LaunchError, declare, end_step, log
     from consim.launches import launch
+    from consim.methods import Comparison, compare
     from consim.planning import Calibration, Profile, calibrate, profile, rank_topologies, validate
     from consim.results import Result, open_result
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
     from consim.runs import run
-    from consim.methods import Comparison, compare
     from consim.studies import Study, study
     from consim.sweeps import Sweep, sweep
     from consim.topologies import Topology, topology

@@ -21,8 +21,8 @@ class Context:
     """The argument that a function gets if it has a parameter `context` without a default.
 
     Functions for `step=`, `loss=` and `optimizer=` can read all attributes. Those for `model=`, `scheduler=` and
-    `rule=` serve all nodes, so they can read only `params`, and `scheduler=` also `total_steps`. In the trial steps before a run, `round_steps` and
-    `samples` are 2.
+    `rule=` serve all nodes, so they can read only `params`, and `scheduler=` also `total_steps`. In the trial steps
+    before a run, `round_steps` and `samples` are 2.
 
     A model or a loss module may also have the methods `on_round_start(self, context)` and
     `on_round_end(self, context)`. They run on each node's copy, without gradients, before a client's first local step

@@ -157,7 +157,7 @@ def compare(
     for code in ({}, *codes.values()):
         _require_adjustable({**given, **code}, options)
     folder = pathlib.Path(output_dir).absolute()
-    code_of = functools.partial(_code_of, given, codes, baseline)
+    code_of = functools.partial(_code_of, given, codes, baseline, defaults)
     execute = functools.partial(_execute, given, codes, sweeps.Warner(_engine.is_noise_of_trials))
     text, found = _engine.compare(_methods(given, tables, codes), options, str(folder), code_of, execute)
     return Comparison(text, json.loads(found), folder)
@@ -188,19 +188,20 @@ def _methods(given: Mapping[str, Any], tables: Any, codes: Mapping[str, Mapping[
 
 
 def _code_of(
-    given: Mapping[str, Any], codes: Mapping[str, Mapping[str, Any]], baseline: str, arm: str, params: dict[str, Any]
+    given: Mapping[str, Any], codes: Mapping[str, Any], baseline: str, defaults: bool, arm: str, params: dict[str, Any]
 ) -> tuple[Any, bool, bool]:
-    """Returns the instances of an arm's rule or None, and whether its optimizer and its loss aren't the baseline's."""
+    """Returns the instances of an arm's rule or None, and whether its optimizer and its loss aren't the others'."""
     code, usual = ({**given, **codes.get(name.partition(",")[0], {})} for name in (arm, baseline))
     rule = runs.instance_of(code["rule"], Params(params))
-    has_own_loss = any(code[name] is not usual[name] for name in ("loss", "step"))
+    others = [usual, given] if defaults else [usual]
+    has_own_loss = any(code[name] is not other[name] for other in others for name in ("loss", "step"))
     return rule and rule_state.Instances(rule), code["optimizer"] is not usual["optimizer"], has_own_loss
 
 
 def _execute(given: Mapping[str, Any], codes: Mapping[str, Any], warn: sweeps.Warner, method: str, *sweep: Any) -> None:
     """Executes a sweep of the trials of one method."""
-    is_timing, arms, file, text, base_text = sweep
-    code = dict.fromkeys(arms, codes.get(method.partition(",")[0], {}))
+    is_built_in, is_timing, arms, file, text, base_text = sweep
+    code = dict.fromkeys(arms, {} if is_built_in else codes.get(method.partition(",")[0], {}))
     stage = {**given, "output_dir": pathlib.Path(file).parent, "set": None, "params": None, "arm_code": code}
     heard = sweeps.Warner(lambda _: True) if is_timing else warn
     try:

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from concurrent.futures import Executor
 
+    import pandas
     from torch import Tensor, nn
     from torch.optim import Optimizer
 
@@ -78,7 +79,7 @@ class Sweep:
         arms: dict[str, list[Result]] = {}
         for name, result in self.results.items():
             arms.setdefault(name.partition(",")[0], []).append(result)
-        frames = [table(some, *values, over_seeds=True).assign(arm=arm) for arm, some in arms.items()]
+        frames = [pandas.DataFrame(table(some, *values, over_seeds=True)).assign(arm=arm) for arm, some in arms.items()]
         columns = dict.fromkeys(column for frame in frames for column in frame.columns[-2::-1])  # keys come first
         return pandas.concat(frames, ignore_index=True)[["arm", *reversed(columns)]]
 

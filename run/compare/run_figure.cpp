@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 #include <cstdio>
 #include <filesystem>
 #include <optional>
@@ -155,10 +156,16 @@ analysis::Range shown_range(const FigureRequest& options) {
     reject_argument("--ylim", "can't be used with several values",
                     base::spelled({"expected one --value", "expected one value"}));
   analysis::Range range;
-  char end = 0;
-  // NOLINTNEXTLINE(cert-err34-c): the return value is checked
-  const int found = std::sscanf(options.shown.c_str(), "%lf:%lf%c", &range.low, &range.high, &end);
-  if (found == 2 && range.low < range.high) return range;
+  const auto read = [](std::string_view part, double& value) {
+    part.remove_prefix(std::min(part.find_first_not_of(" +"), part.size()));
+    const auto [end, error] = std::from_chars(part.data(), part.data() + part.size(), value);
+    return error == std::errc() && end == part.data() + part.size();
+  };
+  const std::string_view text = options.shown;
+  if (const std::size_t colon = text.find(':');
+      colon != std::string::npos && read(text.substr(0, colon), range.low) &&
+      read(text.substr(colon + 1), range.high) && range.low < range.high)
+    return range;
   reject_argument(
       "--ylim", fmt::format("found \"{}\"", options.shown),
       "expected the minimum and maximum y, such as " + base::spelled({"80:95", "(80, 95)"}));

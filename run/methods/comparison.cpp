@@ -125,11 +125,13 @@ class ComparisonWriter {
     return rows;
   }
 
-  // The first place is bold, instead of the column of results.
+  // The first place is bold, instead of the column of results. It fits the text of an article.
   std::string latex() const {
     std::vector<Lines> rows = table();
-    std::string text = fmt::format("\\begin{{tabular}}{{l{}}}\n\\toprule\n",
-                                   std::string(rows.front().size() - 2, 'r'));
+    std::string text = fmt::format(
+        "\\begingroup\\footnotesize\\setlength{{\\tabcolsep}}{{3pt}}\n\\begin{{tabular}}{{l{}}}"
+        "\n\\toprule\n",
+        std::string(rows.front().size() - 2, 'r'));
     for (std::size_t i = 0; i < rows.size(); ++i) {
       Lines& cells = rows[i];
       std::string result = cells.back();
@@ -145,14 +147,17 @@ class ComparisonWriter {
         cell = cell == "-"   ? "--"
                : is_negative ? "$-$" + analysis::latex_escaped(cell.substr(1))
                              : analysis::latex_escaped(cell);
-        if (i > 0 && is_first(answer_.methods[i - 1])) cell = "\\textbf{" + cell + "}";
+        if (const std::size_t space = cell.find(' '); i == 0 && space != std::string::npos)
+          cell = fmt::format("\\shortstack[r]{{{}\\\\{}}}", cell.substr(0, space),
+                             cell.substr(space + 1));
+        if (i > 0 && is_first(answer_.methods[i - 1])) cell = fmt::format("\\textbf{{{}}}", cell);
       }
       if (i > 0 && answer_.methods[i - 1].status >= MethodStatus::kRuledOut)
         cells = {cells.front(),
                  fmt::format("\\multicolumn{{{}}}{{c}}{{{}}}", cells.size() - 1, result)};
       text += base::joined(cells, " & ") + (i == 0 ? " \\\\\n\\midrule\n" : " \\\\\n");
     }
-    return text + "\\bottomrule\n\\end{tabular}\n";
+    return text + "\\bottomrule\n\\end{tabular}\n\\endgroup\n";
   }
 
   analysis::Chart figure() const {
@@ -317,7 +322,7 @@ class ComparisonWriter {
           names_where(is_first), tolerance_text(answer_)));
     if (&best_ == &baseline)
       sentences.push_back(
-          fmt::format("No method was shown to be better than {}, so it is the recommendation.",
+          fmt::format("The search found no method better than {}, so it is the recommendation.",
                       baseline.method.name));
     else
       sentences.push_back(fmt::format(

@@ -105,12 +105,12 @@ void read_budget(ComparisonDesign& design) {
   const ComparisonOptions& options = design.options;
   if (!options.time.empty() && !options.traffic.empty())
     options.reject("traffic", "can't be combined with a budget of time", "expected one budget");
-  if (!options.time.empty() &&
-      (design.time = base::parse_duration(options.time)) <= base::Duration{})
+  design.time = base::parse_duration(options.time);
+  design.traffic = base::parse_bytes(options.traffic);
+  if (!options.time.empty() && design.time <= base::Duration{})
     options.reject("time", fmt::format("found \"{}\"", options.time),
                    "expected a positive duration with a unit, such as \"90 s\" or \"2 h\"");
-  if (!options.traffic.empty() &&
-      (design.traffic = base::parse_bytes(options.traffic)) <= base::Bytes{})
+  if (!options.traffic.empty() && design.traffic <= base::Bytes{})
     options.reject("traffic", fmt::format("found \"{}\"", options.traffic),
                    "expected a positive size with a unit, such as \"20 GB\"");
   if (design.has_budget() && (!options.lengths.empty() || options.complete))

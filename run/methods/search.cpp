@@ -6,7 +6,6 @@
 #include <cmath>
 #include <map>
 #include <numeric>
-#include <ranges>
 #include <tuple>
 #include <utility>
 
@@ -225,15 +224,21 @@ class MethodSearch {
     return std::nullopt;
   }
 
-  // Tries a longer run than the one for which `rate` is best, with that rate and then lower ones.
+  // Tries a longer run than the one for which `rate` is best: with that rate, and then in both
+  // directions for as long as the score rises.
   bool is_hopeless(const Method& method, std::int64_t steps, double rate) {
-    double best = -INFINITY;
-    for (const double next : design_.rates_of(method) | std::views::reverse) {
-      if (next > rate) continue;
-      const double score = trials_.scores(method, steps, {next}, {design_.base.seed}).front();
-      if (score >= near_miss()) return false;
-      if (score < best) break;
-      best = score;
+    const Numbers rates = design_.rates_of(method);
+    for (const std::ptrdiff_t direction : {-1, 1}) {
+      double best = -INFINITY;
+      for (auto i = std::ranges::find(rates, rate) - rates.begin(); 0 <= i && i < std::ssize(rates);
+           i += direction) {
+        const double next = rates[static_cast<std::size_t>(i)];
+        const double score = trials_.scores(method, steps, {next}, {design_.base.seed}).front();
+        if (score >= near_miss()) return false;
+        if (direction < 0 ? score < best : score <= best)
+          break;  // lower rates may end a divergence
+        best = score;
+      }
     }
     return true;
   }
@@ -278,17 +283,14 @@ class MethodSearch {
     std::vector<std::int64_t> lengths = all;
     lengths.resize(count_in_time(method, all, most_seconds));
     MethodAnswer row{method};
-    for (std::size_t i = first_hope(method, lengths); i < lengths.size(); ++i)
-      if (const auto tuned = passes(method, lengths[i]); tuned && test(row, lengths[i], *tuned)) {
-        row.is_shortest_length = i == 0 && all.size() > 1;
-        return row;
-      }
-    if (row.measured && answer_.sign() * row.difference > -answer_.tolerance)
-      note_once(
-          fmt::format("With {} steps and {} s, {} was undecided ({}); more seeds might show that "
-                      "it reaches the target.",
-                      row.measured->steps, cell_text(row.measured->cost.seconds), method.name,
-                      difference_text(answer_, row.difference, row.margin)));
+    for (std::size_t i = first_hope(method, lengths); i < lengths.size(); ++i) {
+      const std::optional<TunedRate> tuned = passes(method, lengths[i]);
+      if (!tuned) continue;
+      row.is_shortest_length = i == 0 && all.size() > 1;
+      if (test(row, lengths[i], *tuned)) return row;
+      if (std::isfinite(row.value) && answer_.sign() * row.difference > -answer_.tolerance)
+        undecided_.emplace(method.name, row);
+    }
     if (lengths.size() == all.size())
       return {.method = method, .status = MethodStatus::kMissed, .attempts = row.attempts};
     return {.method = method,
@@ -324,6 +326,13 @@ class MethodSearch {
       return std::tuple(seconds(row), row.status, std::fmax(row.least_seconds, 0));
     });
     award([&](const MethodAnswer& row) { return seconds(row) <= tie_limit(); });
+    for (const auto& [name, row] : undecided_)
+      if (seconds(row) < seconds(rows.front()))
+        note_once(
+            fmt::format("With {} steps and {} s, {} was undecided ({}); more seeds might show that "
+                        "it reaches the target.",
+                        row.measured->steps, cell_text(seconds(row)), name,
+                        difference_text(answer_, row.difference, row.margin)));
   }
 
   void award(const auto& is_first) {
@@ -431,6 +440,7 @@ class MethodSearch {
   ComparisonTrials& trials_;
   Method baseline_;
   TunedRate reference_;
+  std::map<std::string, MethodAnswer> undecided_;  ///< each method's first such attempt
   ComparisonAnswer answer_;
 };
 

@@ -220,6 +220,7 @@ std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpos
       folder_ / (is_shared ? "trainings"
                            : "cluster-" + short_hash(scenarios::value_of(design_.base, "cluster")));
   TrialSweep next{{.file = directory / "trials.toml", .directory = directory}, method.name, {}};
+  next.is_built_in = method.is_built_in;
   next.is_timing = purpose == Purpose::kTiming;
   std::vector<description::Table> documents;
   for (const Trial& trial : trials)
@@ -232,10 +233,13 @@ std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpos
   bool is_new = false;
   for (const Trial& trial : trials) {
     const std::string length = trial.steps == 0 ? "whole" : std::to_string(trial.steps);
-    const std::string end = purpose == Purpose::kTiming
-                                ? "timing"
-                                : fmt::format("lr{}{}", rate_label(trial.rate),
-                                              purpose == Purpose::kTest ? "-test" : "");
+    const std::string end =
+        purpose == Purpose::kTiming
+            ? method.scenario.cluster.network.bucket == design_.base.cluster.network.bucket
+                  ? "timing"
+                  : "buckets-timing"
+            : fmt::format("lr{}{}", rate_label(trial.rate),
+                          purpose == Purpose::kTest ? "-test" : "");
     const std::string& arm =
         next.arms.emplace_back(fmt::format("{}-{}-{}", file_prefix(method.name), length, end));
     text += fmt::format("[[arms]]\nname = \"{}\"\n", arm);

@@ -1,7 +1,7 @@
 // Reads the results of a study, gives each arm a verdict, and chooses a schedule (choice.h).
 //
 //   StudyAnswer answer = answer_study(design, results_of(sweep_text(design, …)));
-//   if (gossips(answer.schedule)) confirm(answer, design, results_of(confirmation_text(design, …)));
+//   if (gossips(answer.schedule)) confirm(answer, design, results_of(confirmation_text(…)));
 //
 // Arms are paired with the baseline by seed, and the arms of a phase are tested together
 // (analysis/verdict.h). Only the seeds whose baseline is complete count. An arm that diverges with

@@ -204,7 +204,7 @@ std::string other_collective_sentence(const StudyAnswer& answer, const OtherColl
 }
 
 std::string gradients_sentence(const StudyAnswer& answer, const StudyDesign& design) {
-  const std::string text = fmt::format(
+  std::string text = fmt::format(
       "Against the baseline, DistributedDataParallel (DDP), which averages gradients, {}.",
       outcome_text(answer, *answer.gradients));
   if (!answer.is_ddp_better) return text;

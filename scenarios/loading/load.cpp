@@ -282,7 +282,11 @@ std::string matching_label(const std::string& given, const std::vector<std::stri
   if (std::ranges::find(labels, given) != labels.end()) return given;
   for (const std::string& label : labels)
     if (spelled_alike(given, label, scenario_spellings())) return label;
-  return given;
+  const auto ends_so = [&](const std::string& label) {
+    return label.ends_with(", " + given) || label.ends_with("," + given);
+  };
+  return std::ranges::count_if(labels, ends_so) == 1 ? *std::ranges::find_if(labels, ends_so)
+                                                     : given;
 }
 
 std::string run_text(const Scenario& scenario) {

@@ -118,7 +118,7 @@ std::string run_text(const Scenario& scenario);
 const std::vector<description::Spelling>& scenario_spellings();
 
 /// Returns the label that `given` means: `given` itself, unless `labels` has it only in another
-/// spelling ("alie" for "a_little").
+/// spelling ("alie" for "a_little"), or after an arm's name ("local, period=4" for "period=4").
 std::string matching_label(const std::string& given, const std::vector<std::string>& labels);
 
 }  // namespace consim::scenarios

@@ -139,7 +139,8 @@ class EqualHessians(program.ProgramTest):
         self.assertEqual(study["figure"], (self.out / "study.svg").read_text())
 
     def test_the_keys_are_documented(self):
-        self.assertEqual(keys(self.answer, ["phases", "schedule", "confirmation", "other_collectives"]), documented("consim study"))
+        inside = ["phases", "schedule", "confirmation", "other_collectives"]
+        self.assertEqual(keys(self.answer, inside), documented("consim study"))
         self.assertEqual(keys(self.answer["arms"], ()), documented("An arm of a study"))
 
 
@@ -189,7 +190,7 @@ class Options(StudyTest):
         for kind in ("qg_dsgdm", "momentum_tracking", "slowmo", "gradient_tracking", "local_sgd"):
             with self.subTest(kind):
                 answer = self.study(*SMALL, "--set", f"algorithm.kind={kind}", text=text, folder=kind)
-                self.assertLess(max(abs(arm["difference"]) for arm in answer["arms"][1:-1]), 1e-10)  # float64's rounding
+                self.assertLess(max(abs(arm["difference"]) for arm in answer["arms"][1:-1]), 1e-10)  # float64 rounds
                 self.assertIn(f"{kind} with exact averages", answer["caveats"][0])
                 self.assertEqual(answer["arms"][-1]["name"], "all-reduce-gradients")
 

@@ -227,6 +227,8 @@ BOOST_AUTO_TEST_CASE(american_spellings_are_read_and_the_released_ones_are_writt
 
 BOOST_AUTO_TEST_CASE(labels_match_in_either_spelling) {
   BOOST_TEST(matching_label("a_little", {"ipm", "alie"}) == "alie");
+  BOOST_TEST(matching_label("period=4", {"dsgd", "local, period=4"}) == "local, period=4");
+  BOOST_TEST(matching_label("period=4", {"a, period=4", "b, period=4"}) == "period=4");
   BOOST_TEST(matching_label("old", {"stale", "old"}) == "old");
   BOOST_TEST(matching_label("bold", {"bstale"}) == "bold");
   BOOST_TEST(matching_label("a_little", {"alie, z=2"}) == "a_little");
