@@ -125,11 +125,13 @@ class ComparisonWriter {
     return rows;
   }
 
-  // The first place is bold, instead of the column of results. It fits the text of an article.
+  // The names in first place are bold, instead of the column of results. It fits the text of an
+  // article.
   std::string latex() const {
     std::vector<Lines> rows = table();
     std::string text = fmt::format(
-        "\\begingroup\\footnotesize\\setlength{{\\tabcolsep}}{{3pt}}\n\\begin{{tabular}}{{l{}}}"
+        "\\begingroup\\footnotesize\\setlength{{\\tabcolsep}}{{3pt}}\n\\begin{{tabular}}{{@{{}}l{}@"
+        "{{}}}}"
         "\n\\toprule\n",
         std::string(rows.front().size() - 2, 'r'));
     for (std::size_t i = 0; i < rows.size(); ++i) {
@@ -150,8 +152,9 @@ class ComparisonWriter {
         if (const std::size_t space = cell.find(' '); i == 0 && space != std::string::npos)
           cell = fmt::format("\\shortstack[r]{{{}\\\\{}}}", cell.substr(0, space),
                              cell.substr(space + 1));
-        if (i > 0 && is_first(answer_.methods[i - 1])) cell = fmt::format("\\textbf{{{}}}", cell);
       }
+      if (i > 0 && is_first(answer_.methods[i - 1]))
+        cells[0] = fmt::format("\\textbf{{{}}}", cells[0]);
       if (i > 0 && answer_.methods[i - 1].status >= MethodStatus::kRuledOut)
         cells = {cells.front(),
                  fmt::format("\\multicolumn{{{}}}{{c}}{{{}}}", cells.size() - 1, result)};
