@@ -6,7 +6,7 @@ import contextlib
 import os
 import pathlib
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Union
+from typing import TYPE_CHECKING, Any, Protocol, Union
 
 from consim import _engine
 from consim._output._notes import warn_caller
@@ -15,10 +15,15 @@ from consim.results import Result
 if TYPE_CHECKING:
     import pandas
 
-    from consim.sweeps import Sweep
 
 Source = Union[Result, str, os.PathLike[str]]
-Sources = Union[Source, "Sweep", Mapping[str, Result], Iterable[Union[Source, "Sweep"]]]
+Sources = Union[Source, "_Sweep", Mapping[str, Result], Iterable[Union[Source, "_Sweep"]]]
+
+
+class _Sweep(Protocol):
+    """A `consim.Sweep`, whose module imports this one."""
+
+    results: dict[str, Result]
 
 
 def path_of(result: Source, argument: str = "result") -> str:

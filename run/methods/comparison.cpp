@@ -130,7 +130,8 @@ class ComparisonWriter {
   std::string latex() const {
     std::vector<Lines> rows = table();
     std::string text = fmt::format(
-        "\\begingroup\\footnotesize\\setlength{{\\tabcolsep}}{{3pt}}\n\\begin{{tabular}}{{@{{}}l{}@"
+        "\\begingroup\\footnotesize\\setlength{{\\tabcolsep}}{{3pt}}%\n\\begin{{tabular}}{{@{{}}l{}"
+        "@"
         "{{}}}}"
         "\n\\toprule\n",
         std::string(rows.front().size() - 2, 'r'));
@@ -160,7 +161,7 @@ class ComparisonWriter {
                  fmt::format("\\multicolumn{{{}}}{{c}}{{{}}}", cells.size() - 1, result)};
       text += base::joined(cells, " & ") + (i == 0 ? " \\\\\n\\midrule\n" : " \\\\\n");
     }
-    return text + "\\bottomrule\n\\end{tabular}\n\\endgroup\n";
+    return text + "\\bottomrule\n\\end{tabular}%\n\\endgroup\n";
   }
 
   analysis::Chart figure() const {

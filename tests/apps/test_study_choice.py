@@ -147,7 +147,7 @@ class AgainstDdp(ChoiceTest):
         self.assertIn(f"needs {ratio:.2f} times the time of DDP", " ".join(answer["summary"]))
 
     def check_that_ddp_wins(self, keys, cause, ddp_keys, *words):
-        answer = self.study(keys, "--tolerance", "0.01%", *words, seeds=3)
+        answer = self.study(keys, "--tolerance", "0.01%", *words, seeds=5)
         ddp = self.by_hand(keys | ddp_keys, DDP)
         self.assertEqual(answer["arms"][-1]["values"][0], ddp["train_loss"])
         self.assertEqual(self.recommended()["train_loss"], ddp["train_loss"])

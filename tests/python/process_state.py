@@ -65,6 +65,9 @@ def launch():
 
 CALLS = {
     "calibrate": lambda: consim.calibrate(EXAMPLE, {"step_seconds": [0.02]}, fit="cluster.step_time", set=FEW),
+    "compare": lambda: consim.compare(
+        EXAMPLE, arms={"ddp": {}}, set={"run.steps": 10}, lengths=[1], rates=[0.1], seeds=2, output_dir="compare"
+    ),
     "dataset": lambda: consim.dataset("digits", train_samples=10)[0][0],
     "declare": lambda: consim.declare(manual_steps=True),
     "diff": lambda: consim.diff(quadratic(), quadratic(seed=5)),
@@ -76,6 +79,7 @@ CALLS = {
     "log": lambda: consim.log(value=1),
     "network": lambda: consim.network("mlp", consim.dataset("digits", train_samples=10)[0]),
     "open_result": lambda: consim.open_result(consim.run(EXAMPLE, set=FEW, output="stored.h5").path).steps,
+    "plot": lambda: consim.plot(quadratic(), "train_loss").save("plot.svg"),
     "profile": lambda: consim.profile(SCENARIO, **training()),
     "rank_topologies": lambda: consim.rank_topologies(["ring:n=4"], cluster=EXAMPLE, set=FEW),
     "report": lambda: consim.report(quadratic(), "report.html"),

@@ -487,6 +487,15 @@ class OnScenarios(unittest.TestCase):
             self.assertEqual(stored.attributes["trajectory_hash"], result.attributes["trajectory_hash"])
             self.assertEqual(stored.notes, result.notes)
 
+    def test_compare(self) -> None:
+        pathlib.Path("arms.toml").write_text('base = "noted.toml"\n[[arms]]\nname = "ddp"\n')
+        words = "compare arms.toml -o a --lengths 1 --rates 0.1 --seeds 2 --json"
+        printed, answer = self.both(
+            words, lambda: consim.compare("arms.toml", lengths=[1], rates=[0.1], seeds=2, output_dir="b"), "no messages"
+        )
+        self.assertEqual((printed["summary"], printed["caveats"]), (answer.summary, answer.caveats))
+        self.assertEqual([row["values"] for row in printed["methods"]], list(answer.table["values"]))
+
     def test_study(self) -> None:
         words = "study noted.toml -o a --fractions 0.5 --seeds 2 --json"
         printed, answer = self.both(
