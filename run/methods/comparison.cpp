@@ -130,7 +130,8 @@ class ComparisonWriter {
   std::string latex() const {
     std::vector<Lines> rows = table();
     std::string text = fmt::format(
-        "\\begingroup\\footnotesize\\setlength{{\\tabcolsep}}{{3pt}}%\n\\begin{{tabular}}{{@{{}}l{}"
+        "\\begingroup\\footnotesize\\setlength{{\\tabcolsep}}{{2.5pt}}%\n\\begin{{tabular}}{{@{{}}"
+        "l{}"
         "@"
         "{{}}}}"
         "\n\\toprule\n",
