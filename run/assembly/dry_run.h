@@ -33,7 +33,7 @@ struct Retimed {
 };
 
 /// Runs the first `steps` steps of the parts' algorithm on `cluster`. `variable_bytes` has the size
-/// of each variable in a message; if it is empty, the sizes follow from the parts.
+/// of each variable in a message; if it is empty, the sizes are computed from `parts`.
 Retimed run_watched(const Assembly& parts, const sim::Cluster& cluster,
                     const std::vector<std::int64_t>& variable_bytes, std::int64_t steps);
 

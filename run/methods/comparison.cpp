@@ -71,8 +71,8 @@ class ComparisonWriter {
     add(&MethodAnswer::is_shortest_length,
         "The shortest length that was tried suffices for {}; shorter lengths may do better.");
     add([](const MethodAnswer& row) { return row.status == MethodStatus::kRuledOut; },
-        "The search left {} once no remaining length could win; a complete comparison finds the "
-        "times.");
+        "The search stopped early for {}, since no remaining length could win. The option "
+        "\"complete\" continues it.");
     if (leads_only_by_length())
       caveats.push_back(
           fmt::format("{} leads by its shorter run, not by faster steps. That can be luck near the "
@@ -88,14 +88,14 @@ class ComparisonWriter {
     if (held_out > 0 && is_fraction(answer_.metric) &&
         static_cast<double>(held_out) * answer_.tolerance < 3)
       caveats.emplace_back(
-          "The tolerance is under three of the validation samples, so the search is noisy; "
+          "Fewer than three validation samples make up the tolerance, so the search is noisy; "
           "workload.validation_samples sets their number.");
-    caveats.push_back(
-        fmt::format("Rates and lengths were chosen with {} seeds{}, and the table has {} fresh "
-                    "seeds. That took {} trainings, as long as {:.0f} of the scenario's.",
-                    design_.options.seeds,
-                    held_out > 0 ? fmt::format(" on {} held-out training samples", held_out) : "",
-                    design_.fresh_seeds().size(), runs, lengths));
+    caveats.push_back(fmt::format(
+        "Rates and lengths were chosen with {} seeds{}, and the table has {} fresh "
+        "seeds. That took {} trainings, which add up to {:.0f} runs of the scenario's length.",
+        design_.options.seeds,
+        held_out > 0 ? fmt::format(" on {} held-out training samples", held_out) : "",
+        design_.fresh_seeds().size(), runs, lengths));
     return caveats;
   }
 

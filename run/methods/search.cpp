@@ -86,8 +86,7 @@ class MethodSearch {
     if (!method.is_built_in || !method.name.starts_with(kDdpName)) return;
     if (method.name != kDdpName && method.scenario.optimizer.clip_norm > 0)
       note_once(
-          "Unlike ddp, the methods that start with it clip each node's gradient instead of the "
-          "mean.");
+          "The ddp-then methods clip each node's gradient, whereas ddp clips the mean gradient.");
     if (design_.names_bucket || !trials_.gains_by_buckets()) return;
     scenarios::Scenario scenario = method.scenario;
     scenario.cluster.network.bucket = kDdpBucket;

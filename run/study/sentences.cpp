@@ -40,7 +40,8 @@ std::string arm_text(const StudyArm& arm) {
   return arm.fraction ? "the fraction " + fraction_text(*arm.fraction) : "uncontrolled gossip";
 }
 
-// Names the arm that more seeds could soonest put in place of the loosest acceptable one.
+// Among the arms with a larger distance than any acceptable one, names the one that needs the
+// fewest additional seeds.
 std::string seeds_advice(const StudyAnswer& answer, const PhaseAnswer& phase) {
   const StudyArm* soonest = nullptr;
   for (const StudyArm& arm : phase.arms) {

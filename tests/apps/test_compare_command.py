@@ -31,6 +31,7 @@ METHODS = {
     "local": '{ kind = "local_sgd", period = 4, exact = true }',
     "tracking": '{ kind = "gradient_tracking", gossip_rounds = 8 }',
 }
+# The tolerance is wide, so that two seeds decide; these tests are about times and names, not about close calls.
 SMALL = ("--seeds", 2, "--lengths", "0.5,2", "--rates", "0.05,0.1,0.2,0.4", "--tolerance", "30%")
 
 
@@ -55,7 +56,7 @@ class CompareTest(program.ProgramTest):
         """Runs a scenario. Returns its loss, its time with the final average, and its traffic without that."""
         self.run_ok("run", *words, "-o", self.folder / "a.h5", "--overwrite")
         with h5py.File(self.folder / "a.h5") as file:
-            apart = file["steps/consensus_distance"][-1] > 1e-9
+            apart = file["steps/consensus_distance"][-1] > 1e-9  # far above the rounding of float64
             seconds = file.attrs["simulated_seconds"] + apart * file["cluster/average_ns"][()].item() / 1e9
             return file["evaluations/train_loss"][-1], seconds, file["steps/bytes_sent"][-1]
 
@@ -249,7 +250,7 @@ class Verdicts(CompareTest):
                 [shared] = (self.folder / name).glob("*/own-40-lr0.01-test,seed=1001.h5")
                 with h5py.File(shared) as first, h5py.File(self.folder / "a.h5") as second:
                     distances = [one["steps/consensus_distance"][:] for one in (first, second)]
-                numpy.testing.assert_allclose(*distances, atol=1e-12)
+                numpy.testing.assert_allclose(*distances, atol=1e-12)  # rounding, as below
                 # With jitter, sums over nodes have another order, and so other rounding errors in float64.
                 self.assertAlmostEqual(loss, answer["methods"][0]["values"][0], delta=1e-12 * loss)
                 self.assertAlmostEqual(seconds, answer["seconds"], delta=1e-9)  # the clock's 1 ns

@@ -93,6 +93,7 @@ class Schedules(ChoiceTest):
     def test_a_phase_keeps_all_reduce_if_its_harmless_gossip_is_slower(self):
         """The metric is the distance itself, so phase 0 needs control, while its last step leaves phase 1 free."""
         words = ("--metric", "phases/max_consensus_distance:0", "--goal", "lowest", "--fractions", "1/16")
+        # The first call only measures the distance, so its tolerance is too small for any arm.
         largest = self.study({}, *words, "--tolerance", "1e-6")["arms"][1]["distance"]
         answer = self.study({}, *words, "--tolerance", largest / 10)
         self.assertEqual([arm["verdict"] for arm in answer["arms"][1:4]], ["harmful", "harmful", "harmless"])
