@@ -76,7 +76,10 @@ struct Trained {
 Trained trained(const sim::Threads& threads) {
   constexpr std::uint32_t kSteps = 20;
   const tests::ToyLearner learner(kToy);
-  sim::Swarm swarm(learner, {.threads = threads, .plan = {.steps = kSteps}});
+  sim::Swarm::Config config;  // designated initializers get a false warning from g++ 12 here
+  config.threads = threads;
+  config.plan.steps = kSteps;
+  sim::Swarm swarm(learner, config);
   for (std::uint32_t step = 0; step < kSteps; ++step) {
     std::vector<sim::VersionId> sent;
     for (sim::NodeId i = 0; i < kNodes; ++i) {
