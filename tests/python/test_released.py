@@ -175,5 +175,28 @@ class Release2a4a539e(unittest.TestCase):
             self.assertAlmostEqual(float(found), float(expected), delta=1.5 * 10**-places, msg=done.stdout)
 
 
+class ReleaseB833ce38(unittest.TestCase):
+    @current
+    def test_its_program_resumes_the_paused_runs_and_reads_the_sweep_and_the_comparison(self):
+        enter_archive(self, "b833ce38")
+        paused = {}
+        for name in ("protocol.h5", "rule.h5", "fedavg.h5"):
+            result = consim.open_result(name)
+            paused[name] = result.attributes["created"], result.steps
+        done = subprocess.run([sys.executable, "program.py"], capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+        for name, (created, first_rows) in paused.items():
+            resumed = consim.open_result(name)
+            self.assertEqual(resumed.attributes["created"], created, name)  # it didn't start over
+            self.assertTrue(resumed.steps[first_rows.columns][: len(first_rows)].equals(first_rows), name)
+        recorded = pathlib.Path("told.txt").read_text().split("== ")[1].partition("\n")[2]
+        decimal = re.compile(r"\d\.\d{4}")
+        self.assertEqual(decimal.sub("#", done.stdout), decimal.sub("#", recorded))
+        for found, expected in zip(decimal.findall(done.stdout), decimal.findall(recorded)):
+            # This smooth model doesn't amplify another CPU's rounding beyond the last of four decimals.
+            self.assertAlmostEqual(float(found), float(expected), delta=2e-4, msg=done.stdout)
+
+
 if __name__ == "__main__":
     unittest.main()
