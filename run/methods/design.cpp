@@ -38,7 +38,7 @@ std::vector<std::uint64_t> seeds_from(std::uint64_t first, std::int64_t count) {
 // Unless the user has named one, the all-reduce is the fastest.
 Scenario with_collective(Scenario scenario, bool is_named_in_base) {
   scenarios::NetworkConfig& network = scenario.cluster.network;
-  const bool is_named = is_named_in_base || scenario.overridden.contains(kCollectiveKey) ||
+  const bool is_named = is_named_in_base || scenario.given.is_overridden(kCollectiveKey) ||
                         network.collective != scenarios::NetworkConfig{}.collective;
   if (!is_named && !network.server_bandwidth &&
       !std::holds_alternative<sim::StoreFabric>(network.fabric))
@@ -187,7 +187,7 @@ GivenMethods load_methods(scenarios::SweepRequest sweep) {
                 [](const auto& one) { return one.key == "arms" || one.key == "axes"; });
   sweep.text = print_document(plain);
   given.base = with_collective(scenarios::load_sweep(sweep).front().scenario, names_collective);
-  given.names_bucket |= given.base.overridden.contains(kBucketKey);
+  given.names_bucket |= given.base.given.is_overridden(kBucketKey);
   return given;
 }
 

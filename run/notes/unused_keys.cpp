@@ -92,7 +92,7 @@ class UnusedKeys {
     Keys keys;
     const auto check = [&](const char* key, auto in_phase, bool differs_from_default) {
       keys.emplace_back(key, every_phase_has(in_phase) &&
-                                 (differs_from_default || scenario_.overridden.contains(key)));
+                                 (differs_from_default || scenario_.given.is_overridden(key)));
     };
     const bool lends_its_rule = std::ranges::any_of(parts_.phases, [](const PhaseParts& phase) {
       return std::holds_alternative<sim::GivenRule::Config>(phase.algorithm.rule);

@@ -31,7 +31,7 @@
 #include "models/partition.h"
 #include "models/quadratic.h"
 #include "scenarios/config/former_values.h"
-#include "scenarios/config/overridden_keys.h"
+#include "scenarios/config/given_keys.h"
 #include "sim/algorithms/control.h"
 #include "sim/algorithms/list.h"
 #include "sim/algorithms/round.h"
@@ -358,7 +358,7 @@ struct Scenario {
   FormerValues former_values = {};  ///< not a key: the former spellings that it was read with
   std::optional<ScriptConfig> script = {};
   std::map<std::string, std::string> params = {};  ///< the hyperparameters of custom code, as TOML
-  OverriddenKeys overridden = {};                  ///< not a key: the keys that overrides have set
+  GivenKeys given = {};                            ///< not a key: the keys that the user has set
   bool operator==(const Scenario&) const = default;
 };
 

@@ -77,7 +77,7 @@ Scenario read_scenario(const Value& root, const Origin& origin, Report& report) 
   resolve_profiles(scenario.cluster, report);
   note_replaced_link(root, report);
   scenario.former_values = FormerValues::in(root);
-  scenario.overridden = OverriddenKeys::in(root);
+  scenario.given = GivenKeys::in(root);
   return scenario;
 }
 
