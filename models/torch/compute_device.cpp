@@ -1,6 +1,7 @@
 #include "models/torch/compute_device.h"
 
 #include <ATen/Context.h>
+#include <ATen/ops/ones.h>
 #include <c10/core/impl/VirtualGuardImpl.h>
 #include <c10/util/Exception.h>
 #include <fmt/format.h>
@@ -35,11 +36,21 @@ std::optional<int> devices_of_type(at::DeviceType type) {
   return c10::impl::VirtualGuardImpl(type).deviceCount();
 }
 
+// Returns why no kernel runs on a GPU, for example because LibTorch has none for it, or else "".
+std::string obstacle_on(at::Device gpu) try {
+  at::ones({1}, at::TensorOptions(gpu));
+  return "";
+} catch (const c10::Error& error) {
+  const std::string reason = error.what_without_backtrace();
+  return "LibTorch can't compute on it: " + reason.substr(0, reason.find('\n'));
+}
+
 std::vector<at::Device> all_gpus() {
   for (const at::DeviceType type : {at::kCUDA, at::kXPU}) {
     std::vector<at::Device> found;
     for (int i = 0; i < devices_of_type(type).value_or(0); ++i)
       found.emplace_back(type, static_cast<c10::DeviceIndex>(i));
+    std::erase_if(found, [](at::Device gpu) { return !obstacle_on(gpu).empty(); });
     if (!found.empty()) return found;
   }
   return {};
@@ -85,6 +96,8 @@ std::vector<at::Device> compute_devices(const std::string& name) {
     throw device_error(
         name, *count == 0 ? "LibTorch finds no such device"
                           : fmt::format("this machine has only {} of these devices", *count));
+  if (const std::string obstacle = obstacle_on(device); !obstacle.empty())
+    throw device_error(name, obstacle);
   return {device};
 }
 

@@ -21,7 +21,8 @@ namespace consim::models {
 /// Resolves a device name: "auto", "cpu", "cuda" (the first GPU), "cuda:1", or another LibTorch
 /// device type. An empty name, used when nothing is trained, means the CPU. Only "auto" can return
 /// more than one device. "auto:2" rotates the list to start at the third GPU, so that concurrent
-/// processes start on different ones. Throws InputError if the device isn't available.
+/// processes start on different ones. "auto" skips GPUs on which no kernel runs. Throws InputError
+/// if a named device isn't available.
 std::vector<at::Device> compute_devices(const std::string& name);
 
 /// Enables deterministic GPU algorithms (torch.use_deterministic_algorithms lists the exceptions)

@@ -1,10 +1,15 @@
 #include "models/torch/torch_learner.h"
 
 #include <fmt/format.h>
+#include <sys/wait.h>
 #include <torch/version.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
+#include <cerrno>
+#include <system_error>
 
 #include "base/joined.h"
 #include "base/numerics_version.h"
@@ -104,9 +109,26 @@ std::unique_ptr<sim::LearnerWorker> TorchLearner::make_worker() const {
   return make_gpu_worker(device, [&] { return make_torch_worker(*this, device); });
 }
 
+// A fork tries the GPUs, since a context of this process would take their memory, or in exclusive
+// mode keep the caller's jobs from using them.
 std::vector<std::string> gpu_names() {
-  const std::vector<at::Device> devices = compute_devices("auto");
-  return devices.front().is_cpu() ? std::vector<std::string>() : names_of(devices);
+  std::array<int, 2> ends{};
+  if (pipe(ends.data()) != 0) throw std::system_error(errno, std::generic_category(), "pipe");
+  const pid_t child = fork();
+  if (child == 0) {
+    [&]() noexcept {
+      for (const at::Device gpu : compute_devices("auto"))
+        if (!gpu.is_cpu() && write(ends[1], &gpu, sizeof gpu) < 0) break;
+    }();
+    _exit(0);
+  }
+  close(ends[1]);
+  std::vector<at::Device> gpus;
+  for (at::Device gpu = at::kCPU; TEMP_FAILURE_RETRY(read(ends[0], &gpu, sizeof gpu)) > 0;)
+    gpus.push_back(gpu);
+  close(ends[0]);
+  if (child > 0) waitpid(child, nullptr, 0);
+  return names_of(gpus);
 }
 
 std::vector<std::string> TorchLearner::notes() const {

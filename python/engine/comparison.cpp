@@ -7,6 +7,7 @@
 #include <nanobind/stl/vector.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,9 +34,10 @@ std::string arm_of(const run::Method& method) {
 using SweepSource = std::tuple<std::string, std::optional<std::string>, std::optional<std::string>>;
 
 // `source` has the name and the text of a sweep, and the text of its base. The arms in `ruled` have
-// a custom rule.
+// a custom rule. `batch_size` is that of the caller's DataLoader.
 GivenMethods given_methods(const SweepSource& source, const nb::dict& set, const nb::dict& params,
-                           bool has_model, const std::vector<std::string>& ruled) try {
+                           bool has_model, const std::vector<std::string>& ruled,
+                           std::optional<std::int64_t> batch_size) try {
   scenarios::SweepRequest sweep;
   std::tie(sweep.file, sweep.text, sweep.base_text) = source;
   sweep.overrides = settings_of(set);
@@ -48,7 +50,10 @@ GivenMethods given_methods(const SweepSource& source, const nb::dict& set, const
   };
   sweep.complete_point = missing_kind;
   sweep.completes_arm = [&](const std::string& arm) { return std::ranges::count(ruled, arm) > 0; };
-  return run::load_methods(std::move(sweep));
+  GivenMethods given = run::load_methods(std::move(sweep));
+  put_batch_size(batch_size, given.base);
+  for (run::Method& method : given.methods) put_batch_size(batch_size, method.scenario);
+  return given;
 } catch (const base::InputError& error) {
   throw for_python(error);
 }
@@ -102,7 +107,7 @@ void bind_comparison(nb::module_& module) {
       .def_rw("defaults", &ComparisonOptions::defaults);
   const nb::class_<GivenMethods> opaque(module, "GivenMethods");
   module.def("given_methods", given_methods, "source"_a, "set"_a, "params"_a, "has_model"_a,
-             "ruled"_a);
+             "ruled"_a, "batch_size"_a = nb::none());
   module.def("compare", compare, "given"_a, "options"_a, "folder"_a, "code_of"_a, "execute"_a);
   module.def("is_noise_of_trials", run::is_noise_of_trials, "note"_a);
 }

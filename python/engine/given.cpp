@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <nanobind/stl/array.h>
+#include <nanobind/stl/optional.h>
 #include <nanobind/stl/string.h>
 
 #include <algorithm>
@@ -299,6 +300,8 @@ void put(const Given& given, Scenario& scenario, bool has_rate_key) {
   if (!given.task.is_none()) {
     auto& workload = std::get<NetworkWorkload>(scenario.workload);
     drop_replaced(workload);
+    put_batch_size(nb::cast<std::optional<std::int64_t>>(given.task.attr("loader_batch_size")),
+                   scenario);
     if (nb::cast<bool>(given.task.attr("has_partition")))
       put_partition(workload, samples);
     else
@@ -310,6 +313,18 @@ void put(const Given& given, Scenario& scenario, bool has_rate_key) {
       scenario.output.models = scenarios::StoredModels::kAveraged;  // for state_dict()
   }
   if (code) put_rule({labels[2], code, labels[3]}, scenario);
+}
+
+void put_batch_size(std::optional<std::int64_t> size, Scenario& scenario) {
+  auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
+  if (!size || workload == nullptr) return;
+  if (scenario.given.contains("workload.batch_size") && workload->batch_size != *size)
+    throw base::InputError(
+        {.key = "workload.batch_size",
+         .what = fmt::format("found {}, but the DataLoader of train has a batch_size of {}",
+                             workload->batch_size, *size),
+         .allowed = "make them equal, remove the key, or pass the loader's .dataset"});
+  workload->batch_size = *size;
 }
 
 void put_rule(sim::GivenRule::Config rule, Scenario& scenario) {

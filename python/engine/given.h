@@ -11,6 +11,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -76,6 +77,9 @@ scenarios::Scenario scenario_with(RunRequest request, const std::vector<std::str
 /// Replaces the scenario's model, data and rule by the caller's. Requires the GIL, and for a custom
 /// model a scenario with a neural network workload. For `has_rate_key`, see put_optimizer().
 void put(const Given& given, scenarios::Scenario& scenario, bool has_rate_key = false);
+/// Takes the batch size of the caller's DataLoader, if there is one. Throws InputError if the
+/// scenario gives another.
+void put_batch_size(std::optional<std::int64_t> size, scenarios::Scenario& scenario);
 /// Makes the rule the scenario's algorithm, and that of each phase whose kind is "given".
 void put_rule(sim::GivenRule::Config rule, scenarios::Scenario& scenario);
 /// Returns the training task: the caller's model, or else the scenario's built-in one.

@@ -4,7 +4,9 @@
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "python/engine/given.h"
@@ -20,12 +22,14 @@ using run::Study;
 using run::StudyOptions;
 
 // `request.given.rule` is the caller's rule, or None. The sweep inserts the caller's other objects.
-run::StudySubject subject_of(const RunRequest& request, bool has_model) {
+run::StudySubject subject_of(const RunRequest& request, bool has_model,
+                             std::optional<std::int64_t> batch_size) {
   std::vector<std::string> settings =
       has_model ? settings_with_workload(request) : request.settings;
   if (!request.given.rule.is_none()) settings = settings_with_rule(request, std::move(settings));
   run::StudySubject subject = run::load_study_subject(
       {request.file.empty() ? "scenario" : request.file, request.text}, settings);
+  put_batch_size(batch_size, subject.scenario);
   if (request.given.rule.is_none()) return subject;
   const auto rule = std::make_shared<PythonRule>(request.given.rule);
   put_rule({rule->name(), rule}, subject.scenario);
@@ -53,17 +57,18 @@ void bind_study(nb::module_& module) {
   bind_study_options(module);
   const auto make = [](Study* place, const std::string& text, const std::string& file,
                        const nb::dict& set, nb::object rule, bool has_model,
-                       const StudyOptions& options, const std::string& folder) {
+                       const StudyOptions& options, const std::string& folder,
+                       std::optional<std::int64_t> batch_size) {
     try {
       const RunRequest request{text, file, settings_of(set), {nb::none(), std::move(rule)}};
-      new (place) Study(subject_of(request, has_model), options, folder);
+      new (place) Study(subject_of(request, has_model, batch_size), options, folder);
     } catch (const base::InputError& error) {
       throw for_python(error);
     }
   };
   nb::class_<Study>(module, "Study")
       .def("__init__", make, "scenario"_a, "file"_a, "set"_a, "rule"_a.none(), "has_model"_a,
-           "options"_a, "folder"_a)
+           "options"_a, "folder"_a, "batch_size"_a = nb::none())
       .def_prop_ro("notes", [](const Study& study) { return study.design().notes; })
       .def_prop_ro("folder", [](const Study& study) { return study.sweep().directory.string(); })
       .def_prop_ro("sweep_file", [](const Study& study) { return study.sweep().file.string(); })

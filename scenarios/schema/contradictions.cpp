@@ -401,6 +401,10 @@ class Contradictions : private Inspection {
     const std::int64_t shard = *samples / shard_count();
     if (shard > 0 && sound({"workload.partition"})) check_partition(network.partition, *samples);
     if (network.batch_size <= shard) return;
+    // A DataLoader may yet replace the default.
+    if (std::holds_alternative<models::GivenNetwork>(network.model) &&
+        !given("workload.batch_size"))
+      return;
     if (std::holds_alternative<models::PartitionFile>(network.partition) ||
         std::holds_alternative<models::GivenPartition>(network.partition))
       return;

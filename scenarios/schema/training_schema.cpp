@@ -337,7 +337,9 @@ Fields<NetworkWorkload> network_keys() {
             .doc = "warm start or fine-tuning: initialize from the averaged model of an earlier "
                    "run; a path instead of the table sets `file`"})
       .add(&NetworkWorkload::batch_size, integer<std::int64_t>(1, kMaxSamples),
-           {.name = "batch_size", .doc = "mini-batch size per node"})
+           {.name = "batch_size",
+            .doc =
+                "mini-batch size per node; a DataLoader that is passed in Python sets the default"})
       .add(&NetworkWorkload::micro_batch_size,
            optional(integer<std::int64_t>(1, kMaxSamples), "batch_size"),
            {.name = "micro_batch_size",
