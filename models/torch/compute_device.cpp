@@ -2,6 +2,7 @@
 
 #include <ATen/Context.h>
 #include <ATen/ops/ones.h>
+#include <c10/core/DeviceGuard.h>
 #include <c10/core/impl/VirtualGuardImpl.h>
 #include <c10/util/Exception.h>
 #include <fmt/format.h>
@@ -38,6 +39,7 @@ std::optional<int> devices_of_type(at::DeviceType type) {
 
 // Returns why no kernel runs on a GPU, for example because LibTorch has none for it, or else "".
 std::string obstacle_on(at::Device gpu) try {
+  const c10::DeviceGuard current(gpu);
   at::ones({1}, at::TensorOptions(gpu));
   return "";
 } catch (const c10::Error& error) {

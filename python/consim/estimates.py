@@ -62,7 +62,7 @@ def estimate(
     set: Mapping[str, Any] | None = None,
     threads: int | None = None,
     processes: int | None = None,
-    device: str = "cpu",
+    device: str | None = None,
     backend: str = "auto",
     kernels: bool = True,
 ) -> Estimate:
@@ -92,7 +92,7 @@ def estimate(
         processes: The number of worker processes.
         backend: Where the nodes' state is kept, as for `consim.run`.
         kernels: Use consim's faster CPU kernels, as for `consim.run`.
-        device: The device that computes gradients. Its own memory isn't estimated.
+        device: The device that computes gradients, as for `consim.run`. Its own memory isn't estimated.
 
     Returns:
         The prediction.

@@ -40,7 +40,7 @@ def evaluate(
     test_samples: int | None = None,
     gradient_samples: int | None = None,
     threads: int | None = None,
-    device: str = "cpu",
+    device: str | None = None,
 ) -> dict[str, float]:
     """Measures the loss, accuracy and sharpness of a result's averaged model, like `consim evaluate`.
 
@@ -96,7 +96,7 @@ def evaluate(
         if not (isinstance(limit, numbers.Integral) and 1 <= int(limit) <= _MAX_SAMPLES):
             raise _engine.InputError(f"{name}: found {limit!r}; expected an integer from 1 to {_MAX_SAMPLES}")
         setattr(options, name, int(limit))
-    options.threads, options.device = work.workers, str(device)
+    options.threads, options.device = work.workers, work.device_name
     if model is None:
         runs.task_of(work)  # rejects the arguments that need a model
     path, notes = str(pathlib.Path(path_of(result)).absolute()), []  # the model may change the working directory
@@ -107,11 +107,12 @@ def evaluate(
         def custom(params: dict[str, Any], clients: int, seed: int) -> tuple[Any, Any, int]:
             from consim._task.training import Runner
 
+            runners.work = own = work.for_params(params, clients).for_seed(seed)
             runners.prepare_pytorch()
-            task = runs.task_of(work.for_params(params, clients).for_seed(seed))
+            task = runs.task_of(own)
             notes.extend(identity.notes_on_frozen(task, path))
             task = dataclasses.replace(task, data=dataclasses.replace(task.data, keeps_test=True))
-            runners.add(runner := Runner(task, work.options))
+            runners.add(runner := Runner(task, own.options))
             runner.has_identity = True  # no checkpoint needs a fingerprint of the data
             return task, runner, task.use_nodes(clients)
 

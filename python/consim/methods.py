@@ -182,7 +182,7 @@ def _methods(given: Mapping[str, Any], tables: Any, codes: Mapping[str, Mapping[
     ruled = [name for name, code in codes.items() if code.get("rule") is not None]
     try:
         texts = source["file"], source["text"], source["base_text"]
-        return _engine.given_methods(texts, *keys, given["model"] is not None, ruled)
+        return _engine.given_methods(texts, *keys, given["model"] is not None, ruled, studies.loader_batch_size(given))
     except _engine.InputError as error:
         raise _engine.InputError(sweeps._in_terms_of_arguments(str(error), source)) from None
 

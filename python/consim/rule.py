@@ -348,22 +348,23 @@ def _round_hook(rule: Rule, name: str) -> Callable[[Step, Outbox], None] | None:
 
 def _meant_hook(name: str) -> str:
     """Returns the hook of which this is another spelling, such as `begin_round`, or ""."""
-    words = set(name.split("_"))
-    if name in ROUND_HOOKS or name.startswith("_") or "round" not in words:
+    if name in ROUND_HOOKS or name.startswith("_"):
         return ""
+    words = set(name.split("_")) if "round" in name.split("_") else set()
     edges = {"start": {"start", "begin", "before"}, "end": {"end", "finish", "after"}}
-    return next((f"on_round_{edge}" for edge, spellings in edges.items() if words & spellings), "")
+    synonyms = [f"on_round_{edge}" for edge, spellings in edges.items() if words & spellings]
+    return next(iter(synonyms or difflib.get_close_matches(name.lower(), ROUND_HOOKS, 1, 0.85)), "")
 
 
 def unused_round_hooks(rule: Rule) -> list[str]:
-    """Returns notes on methods that look like hooks for a round, but that consim doesn't call."""
+    """Returns notes on helper methods that have the names of hooks. Raises InputError for a misspelled hook."""
     kind, notes = type(rule), []
     names = {name for base in kind.__mro__ if base is not Rule for name, one in vars(base).items() if callable(one)}
     for name in sorted(names):
         if name in ROUND_HOOKS and _is_helper(kind, name):
             notes.append(f"rule: consim doesn't call {name}, since another method of the rule does")
         elif (meant := _meant_hook(name)) and not _is_helper(kind, name):
-            notes.append(f"rule: {name} is never called; did you mean {meant}?")
+            raise _engine.InputError(f"rule: {name} is never called; did you mean {meant}? If not, name it _{name}")
     return notes
 
 

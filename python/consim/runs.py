@@ -93,7 +93,7 @@ def run(
     output: str | os.PathLike[str] | None = None,
     threads: int | None = None,
     processes: int | None = None,
-    device: str = "cpu",
+    device: str | None = None,
     backend: str = "auto",
     kernels: bool = True,
     resume: bool = False,
@@ -117,9 +117,9 @@ def run(
         step: Instead of `loss`, a function of (model, batch) that returns the mean loss, or a dict with "loss" and
             optionally "logits" and "targets". It gets a node's model, in evaluation mode for evaluations.
         train: The samples to partition among the nodes: a pair (inputs, targets) of tensors, arrays or DataFrames, a
-            Dataset of (input, target) pairs, or a DataLoader. With `step`, samples can have any form, and an array, a
-            DataFrame, or a dict or tuple of arrays works too. For a dataset per node or client, pass a list with
-            one of these for each, or a function of the index that loads one on demand.
+            Dataset of (input, target) pairs, or a DataLoader, whose batch size each node uses. With `step`, samples can
+            have any form, and an array, a DataFrame, or a dict or tuple of arrays works too. For a dataset per node or
+            client, pass a list with one of these for each, or a function of the index that loads one on demand.
         test: The samples on which the averaged model is evaluated. Columns of DataFrames are matched by name.
         collate_fn: A function that turns a list of samples into a batch, as for a DataLoader.
         local_test: A test set for each node's local model: a list, or a function of the index. Without
@@ -146,7 +146,8 @@ def run(
         processes: A number of workers, counted like `threads`, that are all processes, whatever your code does; True
             means all cores. With False, all workers are threads of the calling process, whatever your code does.
         device: The device that computes gradients: `"cpu"`, `"cuda"`, `"cuda:1"`, or `"auto"` for a GPU if available.
-            It is the current CUDA device during the run; `"cuda"` and `"auto"` keep the caller's.
+            The default is the device of `model`, or else the CPU. It is the current CUDA device during the run;
+            `"cuda"` and `"auto"` keep the caller's.
         backend: Where the nodes' state is kept, updated and mixed: `"device"`, `"host"`, or `"auto"` for the device
             unless it is the CPU. With `"host"`, nodes never share a call of the model.
         kernels: Use consim's faster CPU kernels, and compute several nodes in one call of a small model. Both change
@@ -221,7 +222,7 @@ class Work:
     rule: Any
     threads: int | None
     processes: int | None
-    device: str
+    device: str | None  # None: that of the model
     version: str | None = None
     step: Any = None
     collate_fn: Any = None
@@ -256,7 +257,7 @@ class Work:
 
         if not seeded_model.is_factory(self.model):
             return self
-        with devices.selected_on_demand(str(self.device)):
+        with devices.selected_on_demand(self.device_name):
             model = seeded_model.make(self.model, seed, self.params or Params({}))
         return dataclasses.replace(self, model=model, origin=(self.model, seed))
 
@@ -271,6 +272,11 @@ class Work:
         is_listed = self.model is not None and isinstance(self.train, list)
         clients = _engine.clients_of(*keys, self.rule is not None) if is_listed else 0
         return self.for_params(_engine.params_of(*keys), clients).for_seed(_engine.seed_of(*keys))
+
+    @property
+    def device_name(self) -> str:
+        """Returns the argument `device`, or else the device of the model, once `for_seed` has made that."""
+        return devices.of_model(self.model) if self.device is None else str(self.device)
 
     @property
     def options(self) -> Options:
@@ -327,16 +333,16 @@ class Runners:
     """The runners of one call. `stack` closes them, and restores PyTorch's state."""
 
     def __init__(self, work: Work, stack: contextlib.ExitStack) -> None:
-        self._work, self._stack = work, stack
+        self.work, self._stack = work, stack
         self.all: list[Runner] = []
         self.evaluated: list[Any] | None = None  # as in `Runner`
 
     def prepare_pytorch(self) -> str:
         """Selects the device, and returns its name."""
         self._stack.enter_context(torch_state.state.kept())
-        device = devices.named(str(self._work.device))
+        device = devices.named(self.work.device_name)
         self._stack.enter_context(devices.selected(device))
-        if note := devices.note_on_cpu(str(self._work.device)):
+        if note := devices.note_on_cpu(self.work.device_name):
             _notes.warn(note)
         if device != "cpu":
             torch_state.state.make_deterministic(device)
@@ -356,7 +362,7 @@ class Runners:
         from consim import built_in
 
         settings["device"] = self.prepare_pytorch()
-        self.add(made := built_in.task(data, model, **settings, options=self._work.options))
+        self.add(made := built_in.task(data, model, **settings, options=self.work.options))
         return made
 
 
@@ -379,7 +385,7 @@ def prepared(
     if work.threads and work.processes:
         _notes.warn("threads has no effect, since processes is given")
     options = _engine.RunOptions(pathlib.Path(what.get("directory", ""), what["output"]), **how)
-    options.threads, options.device = work.workers, str(work.device)
+    options.threads, options.device = work.workers, work.device_name
     with contextlib.ExitStack() as kept:
         kept.enter_context(identity.as_stored(identity.continued_by(options)))
         kept.enter_context(devices.selected_on_demand(options.device))  # for the constructor of a rule
@@ -396,10 +402,13 @@ def prepared(
         runners.evaluated = [] if hooks.wants_model else None
         rule, task, runner = instance_of(work.rule, work.params), None, None
         if work.model is not None:
+            from consim._data import given_data
             from consim._task import training
 
             runners.prepare_pytorch()
             task = task_of(work)
+            if identity.began_before(17, options):  # it keeps the batch size with which it began
+                task = dataclasses.replace(task, loaders=given_data.Loaders())
             runners.add(runner := training.Runner(task, work.options))
         elif rule is not None and "torch" in sys.modules:  # for `Outbox.call`
             kept.enter_context(torch_state.state.kept())
@@ -487,7 +496,7 @@ def _unused_arguments(work: Work, resolved: _engine.ResolvedRun) -> list[str]:
 
 def _unused_workers(work: Work, resolved: _engine.ResolvedRun) -> list[str]:
     """Returns notes on `threads`, `processes` and `device` if the run computes no gradients with PyTorch."""
-    given = {"threads": work.threads, "processes": work.processes, "device": str(work.device) != "cpu"}
+    given = {"threads": work.threads, "processes": work.processes, "device": str(work.device or "cpu") != "cpu"}
     given.update(kernels=not work.kernels, backend=work.backend != "auto")
     if resolved.timing_only:
         cause = "a timing-only run computes no gradients"
@@ -536,12 +545,12 @@ def task_of(work: Work) -> Any:
 
     if work.clients and isinstance(rule := instance_of(work.rule, work.params), Protocol):
         work = dataclasses.replace(work, clients=work.clients - len(rule._nodes("servers")))
-    return given_task.make(work, devices.named(str(work.device)))
+    return given_task.make(work, devices.named(work.device_name))
 
 
 def _in_processes(work: Work) -> bool | None:
     """Returns whether workers must be processes, or None to let the run choose."""
-    obstacle = torch_state.obstacle_to_processes(devices.named(str(work.device)))
+    obstacle = torch_state.obstacle_to_processes(devices.named(work.device_name))
     if work.processes and obstacle:
         raise _engine.InputError(f"processes: {obstacle}; use threads instead")
     if work.processes:

@@ -223,7 +223,17 @@ def _plan(given: Mapping[str, Any], options: _engine.StudyOptions, folder: pathl
     text = source if isinstance(source, str) else _engine.toml(source)
     keys = text, file, runs.settings(given["set"], given["params"])
     rule = runs.instance_of(given["rule"], Params(_engine.params_of(*keys)))
-    return _engine.Study(*keys, rule and rule_state.Instances(rule), given["model"] is not None, options, str(folder))
+    instances, has_model = rule and rule_state.Instances(rule), given["model"] is not None
+    return _engine.Study(*keys, instances, has_model, options, str(folder), loader_batch_size(given))
+
+
+def loader_batch_size(given: Mapping[str, Any]) -> int | None:
+    """Returns the batch size of a DataLoader among the arguments of `sweep`, which generated scenarios must state."""
+    if given["model"] is None:
+        return None
+    from consim._data import given_data
+
+    return given_data.batch_size_of(given["train"])
 
 
 def listed(values: Any) -> list[Any]:

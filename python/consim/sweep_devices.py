@@ -16,9 +16,9 @@ from consim._torch import devices
 _last: dict[int, str] = {}  # by process: the GPU of its latest run, on which it has a context
 
 
-def for_executor(device: str) -> str:
+def for_executor(device: str | None) -> str | None:
     """Returns the device to send to the workers, which don't know the caller's current GPU."""
-    return f"cuda:{index}" if device == "cuda" and (index := devices.current_index()) else device
+    return f"cuda:{index}" if str(device) == "cuda" and (index := devices.current_index()) else device
 
 
 def notes_without_executor(device: str, runs: Sequence[Mapping[str, Any]]) -> list[str]:

@@ -129,7 +129,7 @@ class Execution:
         return self
 
     def _prepare_tasks(self) -> None:
-        work = dataclasses.replace(self.work, device=sweep_devices.for_executor(str(self.work.device)))
+        work = dataclasses.replace(self.work, device=sweep_devices.for_executor(self.work.device))
         needed = self.arm_code.keys() & {run["arm"] for run in self.all if run["will_run"]}
         arms = {"arms": {name: dict(self.arm_code[name]) for name in sorted(needed)}} if needed else {}
         self.parcel = parcel.Parcel({**vars(work), **arms}, self.executor, f"{self.marker}{parcel.SUFFIX}")
@@ -159,7 +159,7 @@ class Execution:
         """Yields the notes of the runs as they end, and then those of the results that were reused."""
         yield from self.planned.notes()
         if self.executor is None:
-            yield from sweep_devices.notes_without_executor(str(self.work.device), self.all)
+            yield from sweep_devices.notes_without_executor(self.work.device_name, self.all)
         if not self.work.callbacks and (stopped := sum(map(_was_stopped_by_callback, self.reused))):
             yield f"{stopped} of the reused results were stopped by a callback; for full runs, use another output_dir"
         if self.work.callbacks and self.reused:
@@ -341,8 +341,8 @@ def _execute(run: dict[str, Any], begin_from: list[str], work: runs.Work, marker
         try:
             if marker and run.get("is_script"):
                 how["script_device"] = stack.enter_context(sweep_devices.assigned("auto", run, marker))
-            elif marker:
-                device = stack.enter_context(sweep_devices.assigned(str(work.device), run, marker))
+            elif marker and work.device is not None:
+                device = stack.enter_context(sweep_devices.assigned(work.device_name, run, marker))
                 work = dataclasses.replace(work, device=device)
             summary = runs.execute(work.for_scenario(what), what, notes=sink, on_idle=idle.extend, **how)
         except Exception as error:

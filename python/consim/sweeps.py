@@ -142,7 +142,7 @@ def sweep(
     params: Mapping[str, Any] | None = None,
     threads: int | None = None,
     processes: int | None = None,
-    device: str = "cpu",
+    device: str | None = None,
     backend: str = "auto",
     kernels: bool = True,
     version: str | None = None,
@@ -189,8 +189,8 @@ def sweep(
         processes: The number of worker processes per run.
         backend: Where the nodes' state is kept, as for `consim.run`.
         kernels: Use consim's faster CPU kernels, as for `consim.run`.
-        device: The device that computes gradients. With `"auto"`, each run on an executor gets the least loaded GPU of
-            its machine.
+        device: The device that computes gradients, as for `consim.run`. With `"auto"`, each run on an executor gets the
+            least loaded GPU of its machine.
         version: A label for the custom code and data, which replaces their fingerprints when results are reused.
         progress: Show progress bars in a terminal or notebook if the sweep takes more than a few seconds.
 
@@ -479,7 +479,7 @@ def _planning(work: runs.Work, source: Mapping[str, Any]) -> Iterator[list[str]]
     notes: list[str] = []
     try:
         with contextlib.nullcontext() if work.model is None else torch_state.state.kept():
-            with warnings.catch_warnings(record=True) as caught, devices.selected_on_demand(str(work.device)):
+            with warnings.catch_warnings(record=True) as caught, devices.selected_on_demand(work.device_name):
                 yield notes
         notes += [str(warning.message) for warning in caught]
     except _engine.InputError as error:

@@ -16,6 +16,7 @@ from consim._data import data_frames
 from consim._data.collation import is_pair
 from consim._data.samples import Arrays, Columns, Items, Samples
 from consim._output import _notes
+from consim._torch import torch_state
 
 _PAIRS = "expected a pair (inputs, targets) of tensors, arrays or DataFrames, or a Dataset of (input, target) pairs"
 
@@ -118,6 +119,11 @@ def _dataset_of(loader: Any, argument: str) -> Any:
     sampler = loader.sampler
     if isinstance(loader.dataset, torch_data.IterableDataset):
         return loader.dataset
+    if type(loader).__iter__ is not torch_data.DataLoader.__iter__:
+        raise _engine.InputError(
+            f"{argument}: {type(loader).__name__} has its own __iter__, but consim forms the batches itself; pass its "
+            ".dataset, and transform the batches in collate_fn= or step="
+        )
     if loader.batch_size is None:
         raise _engine.InputError(
             f"{argument}: the DataLoader has a batch_sampler or no batch size, but consim forms the batches itself; "
@@ -134,14 +140,35 @@ def _dataset_of(loader: Any, argument: str) -> Any:
     return loader.dataset
 
 
-def batch_size_of(data: Any) -> int | None:
-    data = data[0] if is_per_node(data) and not callable(data) else data
-    return data.batch_size if isinstance(data, torch_data.DataLoader) else None
+class Loaders:
+    """The settings of the DataLoaders in `train`. A function of the node's index reveals them one by one."""
+
+    def __init__(self) -> None:
+        self._sizes: set[int] = set()
+        self.drop_last = False
+
+    def add(self, data: Any) -> None:
+        if isinstance(data, torch_data.DataLoader) and data.batch_size is not None:
+            self._sizes.add(data.batch_size)
+            self.drop_last |= data.drop_last
+
+    @property
+    def batch_size(self) -> int | None:
+        if len(self._sizes) > 1:
+            raise _engine.InputError(
+                f"train: its DataLoaders have batch sizes from {min(self._sizes)} to {max(self._sizes)}, but all nodes "
+                "use the same; give them one batch_size, or pass their datasets and set workload.batch_size"
+            )
+        return min(self._sizes, default=None)
 
 
-def drops_last(data: Any) -> bool:
-    loaders = data if is_per_node(data) and not callable(data) else [data]
-    return any(isinstance(one, torch_data.DataLoader) and one.drop_last for one in loaders)
+def batch_size_of(train: Any) -> int | None:
+    """Returns the batch size of the DataLoaders in `train`, if any. A function loads only the data of node 0."""
+    loaders = Loaders()
+    with torch_state.state.kept(), torch_state.seeded(0):
+        for one in train if isinstance(train, (list, tuple)) else [train(0) if is_per_node(train) else train]:
+            loaders.add(one)
+    return loaders.batch_size
 
 
 def _collate_fn_of(loader: Any, argument: str, given: Any) -> Any:

@@ -77,7 +77,7 @@ class LocalNodes:
     def call_round_hook(self, rows: Rows, edge: round_hooks.Edge, seed: int) -> None:
         if edge > round_hooks.Edge.END:
             if self._is_changed.get(rows.choice.node):
-                round_hooks.report_change(edge, self._replicas.findings.note)
+                round_hooks.reject_change(edge)
             return
         with self.locks[rows.choice.node]:
             replica, name = self.replica(rows, seed), (round_hooks.START, round_hooks.END)[edge]

@@ -157,13 +157,13 @@ class ClientState(NamedTuple):
         named.update(late)
         self._note_kept(late, first.findings.note)
 
-    def note_stale_context(self, reads: set[str], note: Callable[[str], None]) -> None:
-        """Names what the function for `optimizer=` has read, if it isn't called again when that changes."""
+    def reject_stale_context(self, reads: set[str]) -> None:
+        """Raises InputError if the function for `optimizer=` isn't called again when what it has read changes."""
         stale = set() if self.optimizer_state == "fresh" else {"round", "step"}
         if self.optimizer_state == "node" and self.samples_clients:
             stale |= {"client", "samples", "round_steps"}
         for name in sorted(reads & stale)[:1]:
-            note(
+            raise _engine.InputError(
                 f"optimizer: the function reads context.{name}, but each {self.optimizer_state} keeps its first "
                 'optimizer; to get a new one in every round, set algorithm.optimizer_state = "fresh"'
             )

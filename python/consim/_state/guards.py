@@ -109,7 +109,7 @@ class Guards:
             if id(tensor) not in names and leaves.pop(id(tensor), None) is not None:
                 if slot.name in replica.trained:
                     raise replacement_error(slot.name)
-                self._findings.note(_CREATED.format(slot.container.name or slot.name))
+                raise _engine.InputError(_CREATED.format(slot.container.name or slot.name))
         for key, leaf in leaves.items():
             raise _engine.InputError(_FOREIGN.format(names.get(key, f"a parameter of shape {list(leaf.shape)}")))
 
@@ -129,9 +129,9 @@ class Guards:
                 "detach() it in the steps in which it is frozen"
             )
         else:
-            self._findings.note(
+            raise _engine.InputError(
                 f"model: {slot.name} gets a gradient but isn't trained, since model.parameters() doesn't list it; "
-                "register it, with nn.Parameter, nn.ModuleList or nn.ParameterList"
+                "register it, with nn.Parameter, nn.ModuleList or nn.ParameterList, or call requires_grad_(False) on it"
             )
 
 

@@ -97,7 +97,7 @@ class Replicas:
                 self._initial = [_initial_value(given[name], one) for name, one in self.first.trained.items()]
                 self.initial_state = self.first.state.current(numpy.full(self.first.state.size, math.nan, "float32"))
                 _note_modes(self.first.model, findings)
-                self.has_round_hooks = round_hooks.exist(self.first, findings.note)
+                self.has_round_hooks = round_hooks.exist(self.first)
             self._borrowing = borrowing.pop_all()
         shared = [self.outside, of_optimizer]
         code = [one for part in shared for one in part.code if not _is_library_function(one)]

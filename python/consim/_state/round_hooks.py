@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+import inspect
 from collections.abc import Callable, Iterator
 from typing import Any, Protocol
 
@@ -22,7 +23,8 @@ _OVERWRITTEN = (
 )
 _UNSENT = (
     "model: on_round_end changes the parameters, but the algorithm's message isn't formed from them, as when it sends "
-    "gradients, so the change stays on each node; clipping or noise in this hook doesn't protect the message"
+    "gradients, so the change would stay on each node; use an algorithm that sends parameters, or move the change to "
+    "on_round_start"
 )
 
 
@@ -32,11 +34,9 @@ class Edge(enum.IntEnum):
     START, END, UNSENT, OVERWRITTEN = range(4)
 
 
-def report_change(fate: Edge, note: Callable[[str], None]) -> None:
-    """Reports that no message has the parameters that on_round_end has changed."""
-    if fate is Edge.OVERWRITTEN:
-        raise _engine.InputError(_OVERWRITTEN)
-    note(_UNSENT)
+def reject_change(fate: Edge) -> None:
+    """Raises InputError, since no message has the parameters that on_round_end has changed."""
+    raise _engine.InputError(_OVERWRITTEN if fate is Edge.OVERWRITTEN else _UNSENT)
 
 
 class Parts(Protocol):
@@ -50,28 +50,31 @@ class Parts(Protocol):
 def call(replica: Parts, name: str) -> None:
     with torch.no_grad():
         for hook in list(methods(replica, name)):
-            if arguments := keyword(hook, 0, value=replica.context):
-                hook(**arguments)
+            hook(**keyword(hook, 0, value=replica.context))
 
 
-def exist(replica: Parts, note: Callable[[str], None]) -> bool:
-    """Returns whether there is a hook. A method without the parameter `context` may have another purpose."""
-    found = [(name, bool(keyword(one, 0))) for name in (START, END) for one in methods(replica, name)]
-    for name in (name for name, is_hook in found if not is_hook):
-        note(f"model: consim doesn't call {name}, since it has no parameter `context` without a default")
-    for name in [*dir(type(replica.model)), *vars(replica.model)]:
-        if (
-            (hook := _meant_hook(name))
-            and callable(method := getattr(replica.model, name, None))
-            and keyword(method, 0)
-        ):
-            note(f"model: consim doesn't call {name}; did you mean {hook}?")
-    return any(is_hook for _, is_hook in found)
+def exist(replica: Parts) -> bool:
+    """Returns whether there is a hook. Raises InputError for a method that looks like one, but would never be called."""
+    found = [(name, one) for name in (START, END) for one in methods(replica, name)]
+    for name in (name for name, one in found if not keyword(one, 0)):
+        raise _engine.InputError(
+            f"model: {name} has no parameter `context` without a default; add one, or rename the method if it is no hook"
+        )
+    modules = [one for root in _roots(replica) for one in root.modules()]
+    namespaces = {id(kind): kind for one in modules for kind in type(one).__mro__}
+    for name, value in (item for one in (*namespaces.values(), *modules) for item in vars(one).items()):
+        if inspect.isroutine(value) and (hook := _meant_hook(name)) and (name.startswith("on") or keyword(value, 0)):
+            raise _engine.InputError(f"model: consim doesn't call {name}; did you mean {hook}? If not, name it _{name}")
+    return bool(found)
+
+
+def _roots(replica: Parts) -> list[nn.Module]:
+    return [one for one in (replica.model, reach.loss_module(replica.loss)) if one is not None]
 
 
 def methods(replica: Parts, name: str) -> Iterator[Callable[..., Any]]:
     """Only the outermost modules with hooks count, so that a model's copy of itself doesn't."""
-    pending = [one for one in (replica.model, reach.loss_module(replica.loss)) if one is not None]
+    pending = _roots(replica)
     seen = set(map(id, pending))
     for module in pending:
         own = [one for one in (START, END) if callable(vars(module).get(one, getattr(type(module), one, None)))]

@@ -16,7 +16,8 @@ from consim.context import Params
 
 def make(work: Any, device: str) -> Task:
     """`work` is a runs.Work with a model."""
-    function, data, params = _loss_or_step(work), _data(work), work.params or Params({})
+    loaders = given_data.Loaders()
+    function, data, params = _loss_or_step(work), _data(work, loaders), work.params or Params({})
     has_optimizer = work.optimizer is not None or work.scheduler is not None
     collating = [name for name, samples in data.sets.items() if samples.collate]
     return Task(
@@ -29,8 +30,7 @@ def make(work: Any, device: str) -> Task:
         metrics=custom_metrics.checked(work.metrics),
         params=params,
         origin=work.origin,
-        loader_batch_size=given_data.batch_size_of(work.train),
-        loader_drops_last=given_data.drops_last(work.train),
+        loaders=loaders,
         notes=tuple(
             f"{name}: the collate_fn of {collating[0]} isn't applied to it; collate_fn= applies to both"
             for name in data.sets
@@ -61,13 +61,15 @@ def _loss_or_step(work: Any) -> Any:
     return function
 
 
-def _data(work: Any) -> Data:
+def _data(work: Any, loaders: given_data.Loaders) -> Data:
     if work.collate_fn is not None and not callable(work.collate_fn):
         raise _engine.InputError(f"collate_fn: found {work.collate_fn!r}; expected a function of a list of samples")
     first: list[Any] = []  # the first training set, in whose order the columns of all DataFrames are used
 
     def wrap(given: Any, argument: str) -> Samples:
         first.extend([] if first else [given])
+        if argument.startswith("train"):
+            loaders.add(given)
         aligned = given_data.with_columns_of(first[0], given)
         return given_data.samples_of(aligned, argument, work.collate_fn, needs_pairs=work.step is None)
 

@@ -12,6 +12,7 @@ from torch import nn
 
 from consim import _engine
 from consim._data.batches import Data
+from consim._data.given_data import Loaders
 from consim._data.samples import Samples
 from consim._loss.objectives import Objective
 from consim._state.replicas import lock_of
@@ -33,8 +34,7 @@ class Task:
     metrics: dict[str, Any] = dataclasses.field(default_factory=dict)
     params: Params = dataclasses.field(default_factory=lambda: Params({}))
     origin: tuple[Any, int] | None = None  # the function and the seed that have made the model
-    loader_batch_size: int | None = None  # that of a DataLoader that was passed as `train`
-    loader_drops_last: bool = False
+    loaders: Loaders = dataclasses.field(default_factory=Loaders)
     notes: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
@@ -56,6 +56,10 @@ class Task:
     @property
     def has_local_tests(self) -> bool:
         return self.data.local_test is not None
+
+    @property
+    def loader_batch_size(self) -> int | None:
+        return self.loaders.batch_size
 
     @property
     def test_labels(self) -> numpy.ndarray:

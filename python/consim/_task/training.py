@@ -192,13 +192,11 @@ class Training:
         self._settings = settings
         self._rounds: _engine.Rounds | None = None
         self.metrics, self.evaluated = task.metrics, runner.evaluated
-        if task.loader_batch_size not in (None, settings.batch_size):
-            findings.note(
-                f"train: the DataLoader's batch_size of {task.loader_batch_size} has no effect, since each node takes "
-                f"workload.batch_size = {settings.batch_size} samples"
+        if task.loaders.drop_last and settings.keeps_last_batch:
+            raise _engine.InputError(
+                "train: the DataLoader has drop_last=True, but local epochs keep the last batch; set "
+                "algorithm.drop_last = true, or change the loader"
             )
-        if task.loader_drops_last and settings.keeps_last_batch:
-            findings.note("train: the DataLoader's drop_last has no effect; set algorithm.drop_last")
         self.threads_per_gradient = threads = settings.threads_per_gradient if task.device == "cpu" else 1
         cores = runner.options.threads or 2 * threads
         self._workers = cores if runner.options.in_processes else max(1, cores // threads)
@@ -221,7 +219,7 @@ class Training:
         self.uses_kernels, self.in_processes, self._reserved = self._plan.uses_kernels, self._plan.in_processes, 0
         self.read_by_caller = self._plan.limits.read_by_caller if runner.options.is_automatic else {}
         if self.optimizer:
-            runner.client_state.note_stale_context(self.optimizer.reads, findings.note)
+            runner.client_state.reject_stale_context(self.optimizer.reads)
             self._reserved = choice.place_optimizer(self.optimizer, self.replicas.first, settings.nodes)
             for note in [] if runner.has_step_time else self.optimizer.unknown:
                 findings.note(note)

@@ -94,18 +94,18 @@ def train_node(
             f"loss: {name} gets no gradient in the first steps, but is mixed like any parameter and counts as traffic; "
             "if it is constant, call requires_grad_(False) on it"
         )
-    _note_views(node, replicas.views)
+    _reject_views(node, replicas.views)
     del node
     replicas.write_initial(rows.parameters)
     _check_repeatable(training, worker, rows._replace(state=state), batch, outcomes[0].loss)
     return gradient
 
 
-def _note_views(node: Replica, views: set[str]) -> None:
+def _reject_views(node: Replica, views: set[str]) -> None:
     with node.active(runs_code=False):
         kept = views and views - {one.name for one in node.changes()}
     for name in sorted(kept)[:1]:
-        node.findings.note(
+        raise _engine.InputError(
             f"model: {name} is a view of a parameter, but no longer follows it in a node's copy, as after "
             "copy.deepcopy; take the view in forward(), or clone() it to keep the initial values"
         )

@@ -193,8 +193,8 @@ class Optimizer:
         else:
             own = Own(self._recipe.make(replica, replica.model, self._rate))
             if not same_bits(replica.parameters.values(), tensor_of(rows.parameters)):
-                self._findings.note(
-                    "optimizer: the function changes parameters, which has no effect; change them in model= instead"
+                raise _engine.InputError(
+                    "optimizer: the function changes parameters, which would be lost; change them in model= instead"
                 )
         rows.state[:] = replica.state.current(rows.state)
         groups = groups_of(own.optimizers)
@@ -293,7 +293,6 @@ class Optimizer:
             raise RepeatTrial from None
 
     def _check(self, replica: Replica, own: Own) -> None:
-        note = self._findings.note
         for optimizer in own.optimizers:
             name, closure = type(optimizer).__name__, inspect.signature(optimizer.step).parameters.get("closure")
             if closure is not None and closure.default is closure.empty:
@@ -302,11 +301,17 @@ class Optimizer:
                     "step() works without one"
                 )
             if callable(getattr(optimizer, "eval", None)):
-                note(f"optimizer: {name}.eval() is never called, so evaluations use the training iterate")
+                raise _engine.InputError(
+                    f"optimizer: {name} has a method eval(), as schedule-free optimizers do, but consim evaluates and "
+                    "stores the parameters that it trains and mixes; use an optimizer without an evaluation mode"
+                )
         listed = {id(one) for group in groups_of(own.optimizers) for one in group["params"]}
         tensors = (own.skeleton[1] if own.skeleton else replica.parameters).tensors
         if missing := [name for name, one in zip(replica.trained, tensors) if id(one) not in listed]:
-            note(f"optimizer: it lacks {len(missing)} trainable parameters, such as {missing[0]}, and skips them")
+            raise _engine.InputError(
+                f"optimizer: it lacks {len(missing)} trainable parameters, such as {missing[0]}, which would be sent "
+                "but not trained; list them, in a group with lr=0 to pause them, or call requires_grad_(False) on them"
+            )
 
 
 _LATE_DRAW = (

@@ -19,7 +19,6 @@ from torch import Tensor
 
 from consim import _engine
 from consim._output import step_values
-from consim._output._notes import warn_caller
 from consim._state.snapshot import same_bits
 from consim._torch import torch_state
 from consim._torch.nested import by_name, tensors_in
@@ -135,10 +134,7 @@ class Call:
         reads = len(inputs) - writes
         for k in range(reads, len(inputs)):
             if rows[k]._version == 0 and (name := _rebound(getattr(self._function, "__code__", None), self._place + k)):
-                warn_caller(
-                    f"rule: the function {self.name} of out.call assigns to {name}, which changes no variable; "
-                    f"use {name}.copy_(…)"
-                )
+                self._fail(f"assigns to {name}, which changes no variable; use {name}.copy_(…), or another name")
         if [one.data_ptr() for one in tensors_in(arguments)] != addresses:
             self._fail("replaces a tensor; change it in place, as with .copy_(…)")
         may_be_lost = returned is not None and writes > 0

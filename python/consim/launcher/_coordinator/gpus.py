@@ -28,12 +28,12 @@ def choose(settings: Mapping[str, Any]) -> Choice:
     name, processes = settings["device"], 1 if settings["identical_ranks"] else settings["ranks"]
     if settings["timing_only"] or name == "cpu":  # only the host's memory can stay unwritten
         return Choice([])
-    if not (count := devices.usable_gpus()):
+    if not (usable := devices.usable_gpus()):
         return Choice([], devices.note_on_cpu("auto"))
     if not (device := devices.named(name)).startswith("cuda:"):
         raise _engine.InputError(f"device: found {name}; expected auto, cpu or a CUDA device for a script")
-    first = int(device[5:])
-    gpus = [(first + k) % count for k in range(count if name.startswith("auto") else 1)][:processes]
+    first, count = usable.index(int(device[5:])), len(usable)
+    gpus = [usable[(first + k) % count] for k in range(count if name.startswith("auto") else 1)][:processes]
     if (each := math.ceil(processes / len(gpus))) == 1:
         return Choice(gpus)
     if each <= (room := forks.ask(functools.partial(_room_for_contexts, gpus)) or 0):
