@@ -63,7 +63,7 @@ void ModelLearner::use_dataset(const Dataset& data, bool translates) {
   data_ = &data;
   inputs_ = inputs_of(data);
   translations_ = translates ? std::min(config_.translations, data.test.size()) : 0;
-  SamplePlan::Sizes sizes{.test = data.test.size()};
+  SamplePlan::Sizes sizes{.test = data.test.size(), .translated = translations_};
   if (config_.micro_batch_size) sizes.part = kEvaluatedBatches * *config_.micro_batch_size;
   if (inputs_.text) sizes.part = config_.samples_per_pass();  // no more memory than training
   samples_.emplace(config_, partition_input(config_, data), sizes);

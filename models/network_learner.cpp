@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <numeric>
 
 #include "base/description/fields.h"
 #include "base/joined.h"
@@ -203,6 +204,17 @@ std::vector<std::int64_t> evaluated_train_samples(std::int64_t samples, std::int
   const KeyedPermutation order(static_cast<std::uint64_t>(samples), {0, base::Purpose::kShuffle});
   std::vector<std::int64_t> chosen(static_cast<std::size_t>(std::min(samples, evaluated)));
   for (std::size_t i = 0; i < chosen.size(); ++i) chosen[i] = static_cast<std::int64_t>(order(i));
+  return chosen;
+}
+
+std::vector<std::int64_t> evaluated_test_samples(std::int64_t samples, std::int64_t evaluated) {
+  if (evaluated >= samples) {
+    std::vector<std::int64_t> all(static_cast<std::size_t>(samples));
+    std::iota(all.begin(), all.end(), 0);
+    return all;
+  }
+  std::vector<std::int64_t> chosen = evaluated_train_samples(samples, evaluated);
+  std::ranges::sort(chosen);
   return chosen;
 }
 

@@ -3,7 +3,7 @@
 //
 // models/sample_plan.h describes which samples are used for training and evaluation. For text,
 // evaluation batches are no larger than training batches. Translation models are scored by BLEU on
-// the first `translations` test samples.
+// up to `translations` test samples.
 //
 // With `recompute_statistics`, the averaged model is evaluated with recomputed batch-norm
 // statistics instead of the mean of the nodes' running statistics. As in
@@ -141,6 +141,9 @@ std::vector<base::Problem> check(const NetworkLearnerConfig& config, const Datas
 
 /// Returns the evaluated training samples: a prefix of a fixed permutation of {0, …, samples − 1}.
 std::vector<std::int64_t> evaluated_train_samples(std::int64_t samples, std::int64_t evaluated);
+/// Returns the evaluated test samples: such a prefix in ascending order, in which data that are
+/// loaded on demand are read fastest.
+std::vector<std::int64_t> evaluated_test_samples(std::int64_t samples, std::int64_t evaluated);
 
 /// Returns the configured loss, or else the default for these targets.
 Loss loss_of(const NetworkLearnerConfig& config, const Dataset& data);

@@ -1,7 +1,6 @@
 #include "models/sample_plan.h"
 
 #include <algorithm>
-#include <numeric>
 #include <variant>
 
 #include "base/check.h"
@@ -26,15 +25,20 @@ SamplePlan::SamplePlan(const NetworkLearnerConfig& config, const PartitionInput&
                        const Sizes& sizes)
     : input_(input),
       partition_(make_partition(config, input)),
-      test_samples_(std::min(sizes.test, config.test_samples_evaluated)),
-      local_samples_(std::min(sizes.test, config.local_samples)),
+      test_samples_(evaluated_test_samples(sizes.test, config.test_samples_evaluated)),
+      local_samples_(evaluated_test_samples(sizes.test, config.local_samples)),
       evaluation_part_(config.is_evaluation_part_given
                            ? config.evaluation_part
                            : std::min(config.evaluation_part, sizes.part)),
       gradient_part_(
           std::min({kGradientPart, sizes.part, config.micro_batch_size.value_or(kGradientPart)})),
       evaluated_train_(evaluated_train_samples(input.samples, config.train_samples_evaluated)),
-      gradient_train_(evaluated_train_samples(input.samples, config.gradient_samples)) {}
+      gradient_train_(evaluated_train_samples(input.samples, config.gradient_samples)) {
+  const std::vector<std::int64_t> translated = evaluated_test_samples(sizes.test, sizes.translated);
+  std::ranges::stable_partition(test_samples_, [&](std::int64_t sample) {
+    return std::ranges::binary_search(translated, sample);
+  });
+}
 
 std::int64_t SamplePlan::steps_per_epoch() const {
   return std::visit([](const auto& assignment) { return assignment.steps_per_epoch(); },
@@ -69,10 +73,12 @@ std::vector<std::int64_t> SamplePlan::batches_per_epoch() const {
   return batches;
 }
 
-std::int64_t SamplePlan::evaluated(sim::Split split) const {
-  if (split == sim::Split::kTrain) return std::ssize(evaluated_train_);
+const std::vector<std::int64_t>& SamplePlan::samples_of(sim::Split split) const {
+  if (split == sim::Split::kTrain) return evaluated_train_;
   return split == sim::Split::kTest ? test_samples_ : local_samples_;
 }
+
+std::int64_t SamplePlan::evaluated(sim::Split split) const { return std::ssize(samples_of(split)); }
 
 std::int64_t SamplePlan::evaluation_parts(sim::Split split) const {
   return parts_of(evaluated(split), evaluation_part_);
@@ -80,13 +86,7 @@ std::int64_t SamplePlan::evaluation_parts(sim::Split split) const {
 
 std::vector<std::int64_t> SamplePlan::evaluation_samples(sim::Split split,
                                                          std::int64_t part) const {
-  if (split == sim::Split::kTrain) return part_of(evaluated_train_, evaluation_part_, part);
-  const std::int64_t first = part * evaluation_part_, all = evaluated(split);
-  CONSIM_ASSERT(part >= 0 && first < all, part);
-  std::vector<std::int64_t> samples(
-      static_cast<std::size_t>(std::min(all - first, evaluation_part_)));
-  std::iota(samples.begin(), samples.end(), first);
-  return samples;
+  return part_of(samples_of(split), evaluation_part_, part);
 }
 
 std::int64_t SamplePlan::statistics_parts() const {

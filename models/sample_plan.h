@@ -3,11 +3,11 @@
 //
 // Training samples are partitioned as described in partition.h. The training split is evaluated on
 // the first `train_samples_evaluated` samples of a fixed permutation that doesn't depend on the
-// seed. The test split is evaluated on its first `test_samples_evaluated` samples, and the nodes'
-// local models on its first `local_samples`. Evaluation runs in batches ("parts") of
-// `evaluation_part` samples; the last may be smaller. The gradient of the averaged model uses the
-// first `gradient_samples` of the fixed permutation, in smaller batches of kGradientPart or a
-// micro-batch, because a backward pass needs all activations.
+// seed. Likewise, the test split is evaluated on a fixed random subset of `test_samples_evaluated`
+// samples, and the nodes' local models on one of `local_samples`. Evaluation runs in batches
+// ("parts") of `evaluation_part` samples; the last may be smaller. The gradient of the averaged
+// model uses the first `gradient_samples` of the fixed permutation, in smaller batches of
+// kGradientPart or a micro-batch, because a backward pass needs all activations.
 //
 //   const SamplePlan plan(config, input, {.test = 10000});
 //   plan.batch({.node = 3, .step = 100}, indices);              // one mini-batch
@@ -33,6 +33,7 @@ class SamplePlan {
     std::int64_t test = 0;  ///< number of test samples
     /// Maximum evaluation batch size.
     std::int64_t part = std::numeric_limits<std::int64_t>::max();
+    std::int64_t translated = 0;  ///< size of a random subset that comes first in the test split
   };
 
   /// `input` describes the training samples; its labels must outlive the plan. Throws InputError if
@@ -68,9 +69,11 @@ class SamplePlan {
   sim::SamplesOfNodes samples_of_nodes() const;
 
  private:
+  const std::vector<std::int64_t>& samples_of(sim::Split split) const;
+
   PartitionInput input_;
   Partition partition_;
-  std::int64_t test_samples_, local_samples_;
+  std::vector<std::int64_t> test_samples_, local_samples_;
   std::int64_t evaluation_part_, gradient_part_;
   std::vector<std::int64_t> evaluated_train_, gradient_train_;
 };

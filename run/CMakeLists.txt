@@ -15,7 +15,7 @@ consim_add_module(run
     timing/gossip_time.h timing/retiming.h
   INTERNAL
     inputs/scenario_source.h inputs/stored_run.h
-    assembly/client_results.h assembly/client_rounds.h assembly/ordered_tests.h assembly/private_state.h
+    assembly/client_results.h assembly/client_rounds.h assembly/private_state.h
     assembly/overlap.h assembly/tied_names.h
     resume/numerics_text.h
     notes/checked_range.h notes/idle_values.h notes/note_sink.h notes/run_notes.h notes/starvation.h
@@ -26,7 +26,7 @@ consim_add_module(run
     assembly/assemble.cpp assembly/client_results.cpp assembly/client_rounds.cpp assembly/federated.cpp
     assembly/dry_run.cpp assembly/federated_notes.cpp assembly/limits.cpp assembly/machine.cpp
     assembly/membership.cpp assembly/memory_budget.cpp assembly/methods.cpp assembly/network.cpp assembly/overlap.cpp
-    assembly/ordered_tests.cpp assembly/phases.cpp assembly/private_state.cpp assembly/tied_names.cpp
+    assembly/phases.cpp assembly/private_state.cpp assembly/tied_names.cpp
     resume/branches.cpp resume/checkpoints.cpp resume/extension.cpp resume/numerics.cpp
     notes/fabric_notes.cpp notes/method_notes.cpp notes/notes.cpp notes/ring_note.cpp notes/run_notes.cpp
     notes/checked_range.cpp notes/idle_values.cpp notes/note_sink.cpp notes/starvation.cpp notes/unused_keys.cpp

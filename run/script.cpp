@@ -57,7 +57,7 @@ ScriptRun::ScriptRun(const scenarios::Scenario& scenario, const RunOptions& opti
   header_.attributes.directory = directory_of(options.output).string();
   header_.overwrite = options.overwrite || options.resume;
   for (std::size_t i = 0; i < scenario.cluster.device.size(); ++i)
-    devices_.push_back(device_of(scenario.cluster, i).profile);
+    devices_.push_back(device_of(scenario, i).profile);
   notes_->add_all(script_findings(scenario).notes);
 }
 
@@ -216,8 +216,8 @@ std::function<void(ScriptRun&)>& script_launcher() {
 Findings script_findings(const scenarios::Scenario& scenario) {
   const scenarios::ClusterConfig &cluster = scenario.cluster, usual;
   Findings found;
-  found.notes = fabric_notes(cluster.network, cluster_for_script(scenario).link.bandwidth);
-  if (cluster.step_time && cluster.precision != usual.precision)
+  found.notes = fabric_notes(cluster.network);
+  if (cluster.step_time && cluster.precision > sim::Precision::kFloat32)
     found.notes.push_back(base::no_effect({"cluster.precision"},
                                           "cluster.step_time replaces the modeled compute time"));
   if (cluster.step_time && cluster.device != usual.device)

@@ -216,8 +216,7 @@ std::string to_string(const TopologySpec& spec) {
     const std::string text = plain_text(value);
     const bool open = !keys[i].required && keys[i].default_text.empty();
     if (value.get<Remark>() || (open && text == plain_text(defaults.entries[i].value))) continue;
-    const bool is_last = std::holds_alternative<Alternating>(spec.family);
-    (is_last ? last : options.emplace_back()) = keys[i].name + '=' + text;
+    (keys[i].name == "graphs" ? last : options.emplace_back()) = keys[i].name + '=' + text;
   }
   if (spec.mixing != default_mixing(facts(spec)))
     options.push_back("mixing=" + to_string(spec.mixing));
@@ -374,6 +373,32 @@ std::vector<std::string> files_of(const TopologySpec& spec) {
       std::ranges::copy(files_of(graph), std::back_inserter(files));
   if (spec.mixing.rule == MixingRule::kFile) files.push_back(spec.mixing.file);
   return files;
+}
+
+bool uses_run_seed(const TopologySpec& spec) {
+  const auto lacks_seed = [](const auto& family) {
+    if constexpr (requires { family.seed; }) return !family.seed;
+    return false;
+  };
+  return std::visit(lacks_seed, spec.family);
+}
+
+TopologySpec with_seed(TopologySpec spec, std::uint64_t seed) {
+  if (auto* matcha = std::get_if<Matcha>(&spec.family); matcha != nullptr && !matcha->seed) {
+    const StoredPaths unopened;
+    const std::string graph =
+        to_string(with_seed(read_spec(matcha->graph, {}, {}, &unopened), seed));
+    if (std::exchange(matcha->graph, graph) != graph)
+      spec = parse_topology_spec(to_string(spec));  // plans the matchings of the new graph
+  }
+  std::visit(
+      [&]<class F>(F& family) {
+        if constexpr (requires { family.seed; }) family.seed = family.seed.value_or(seed);
+        if constexpr (std::is_same_v<F, Alternating>)
+          for (TopologySpec& graph : family.graphs) graph = with_seed(graph, *family.seed);
+      },
+      spec.family);
+  return spec;
 }
 
 // Building the graph and the mixing matrix of each round from a spec.

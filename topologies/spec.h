@@ -77,6 +77,13 @@ TopologySpec parse_nested_spec(std::string_view text, const description::At& at)
 /// Returns the paths of all graph and weight files that a spec names, including nested specs.
 std::vector<std::string> files_of(const TopologySpec& spec);
 
+/// Returns the spec with `seed` for each random graph that has no seed, including nested ones.
+/// Throws InputError if MATCHA can't use the resulting base graph.
+TopologySpec with_seed(TopologySpec spec, std::uint64_t seed);
+
+/// Returns whether the family has a seed, and leaves it to the run.
+bool uses_run_seed(const TopologySpec& spec);
+
 /// Returns the command-line form, without keys at their defaults. It parses back to the same spec.
 std::string to_string(const TopologySpec& spec);
 

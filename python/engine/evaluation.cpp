@@ -18,7 +18,6 @@ namespace {
 nb::dict evaluate_stored(const std::string& result, run::EvaluationOptions options,
                          nb::handle custom, nb::handle make_task, nb::handle warn) {
   Given given{.task = nb::none(), .rule = nb::none(), .make_task = nb::borrow(make_task)};
-  given.keeps_test = true;
   options.note = notes_to(warn);
   options.make_task = [&](const scenarios::Scenario& one) {
     return task_of(one, given, options.device);

@@ -21,7 +21,6 @@
 #include "python/engine/python_optimizer.h"
 #include "python/engine/python_rule.h"
 #include "python/engine/values.h"
-#include "run/assembly/ordered_tests.h"
 #include "run/inputs/scenario_source.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/schema/contradictions.h"
@@ -168,12 +167,6 @@ std::int64_t use_shards(const nb::object& task, int clients, std::int64_t server
   if (servers == 0 || !error.matches(nb::module_::import_("consim").attr("InputError"))) throw;
   throw base::InputError(base::Problem{.what = nb::str(error.value()).c_str(),
                                        .allowed = "the servers of the protocol get no data"});
-}
-
-// With `local_test`, local models aren't evaluated on the task's test set.
-std::string note_on_tests(scenarios::RunConfig config, const nb::object& task) {
-  if (nb::cast<bool>(task.attr("has_local_tests"))) config.local_samples = 0;
-  return run::ordered_tests_note(config, numbers<std::int32_t>(task.attr("test_labels")));
 }
 
 }  // namespace
@@ -369,12 +362,9 @@ run::Task task_of(const Scenario& scenario, const Given& given, const std::strin
        scenario.cluster.step_time.has_value(), nb::cpp_function(is_private),
        state.attributes ? nb::cast(state.has_attributes()) : nb::none(),
        clients(scenario) > nodes(scenario.topology), averages_buffers, state_of_optimizer);
-  const bool uses_test = workload.validation_samples == 0 || given.keeps_test;
-  std::string note = uses_test ? note_on_tests(scenario.run, given.task) : "";
   try {
     return {.learner = std::make_unique<PythonLearner>(
-                given.runner, run::network_learner_config(scenario, workload)),
-            .note = std::move(note)};
+                given.runner, run::network_learner_config(scenario, workload))};
   } catch (const base::InputError& error) {
     throw base::InputError(run::with_workload_keys(error.problems()));
   }

@@ -28,9 +28,8 @@ struct Given {
   nb::object rule;  ///< a protocols.RuleInstances, or None
   /// Builds the task of a built-in model and dataset (python/engine/data.h).
   nb::object make_task = {};
-  nb::object labels = {};   ///< maps the path of a result to its Labels, or is None
-  nb::object runner = {};   ///< the protocols.Runner of `task`, for task_of()
-  bool keeps_test = false;  ///< validation samples don't replace the test set of `task`
+  nb::object labels = {};  ///< maps the path of a result to its Labels, or is None
+  nb::object runner = {};  ///< the protocols.Runner of `task`, for task_of()
 };
 
 /// The name and the identity of the model, then those of the rule; empty where there is none.

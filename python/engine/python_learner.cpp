@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <array>
-#include <numeric>
 #include <utility>
 #include <variant>
 
@@ -70,7 +69,6 @@ nb::dict python_keys(const models::NetworkLearnerConfig& config) {
                  config.partition);
   const auto* data = std::get_if<models::GivenData>(&config.dataset);
   if (data == nullptr) return settings;  // the engine has applied the rest to its own data
-  settings["local_samples"] = config.local_samples;
   settings["train_samples"] = data->train_samples.value();
   if (config.validation_samples > 0)
     settings["held_out"] = models::held_out(*data->train_samples, config.validation_samples);
@@ -327,11 +325,16 @@ void PythonLearner::split_local_tests(const std::vector<std::int64_t>& sizes) {
   const std::int64_t batch = samples().evaluation_part();
   std::int64_t first = 0;
   for (const std::int64_t size : sizes) {
-    const std::int64_t used = std::min(size, config().local_samples);
+    std::vector<std::int64_t> chosen = models::evaluated_test_samples(size, config().local_samples);
+    for (std::int64_t& sample : chosen) sample += first;
+    const std::int64_t used = std::ssize(chosen);
     local_ranges_.push_back({std::ssize(local_parts_), (used + batch - 1) / batch});
     for (std::int64_t done = 0; done < used; done += batch)
       local_parts_.push_back(
-          {first + done, std::min(batch, used - done), done == 0, done + batch >= used});
+          {"local_test",
+           {chosen.begin() + done, chosen.begin() + std::min(used, done + batch)},
+           done == 0,
+           done + batch >= used});
     first += size;
   }
 }
@@ -346,10 +349,7 @@ PythonLearner::Part PythonLearner::part_of(sim::Split split, std::int64_t part) 
     return {split == sim::Split::kTrain ? "train" : "test",
             samples().evaluation_samples(split, part), part == 0,
             part + 1 == evaluation_parts(split)};
-  const LocalPart& local = local_parts_[static_cast<std::size_t>(part)];
-  std::vector<std::int64_t> indices(static_cast<std::size_t>(local.count));
-  std::iota(indices.begin(), indices.end(), local.first);
-  return {"local_test", std::move(indices), local.is_first, local.is_last};
+  return local_parts_[static_cast<std::size_t>(part)];
 }
 
 std::vector<std::int64_t> PythonLearner::batch(sim::BatchPlace place) const {

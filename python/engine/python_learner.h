@@ -80,11 +80,6 @@ class PythonLearner final : public models::ModelLearner {
   sim::StepEffects effects_of(nb::handle idle, nb::handle change, nb::handle values) const;
 
  private:
-  struct LocalPart {
-    std::int64_t first, count;  ///< samples of all nodes' test sets, concatenated
-    bool is_first, is_last;
-  };
-
   void use_given_data();
   void split_local_tests(const std::vector<std::int64_t>& sizes);
   InitialModel initial_model() const;
@@ -95,7 +90,7 @@ class PythonLearner final : public models::ModelLearner {
   const models::Dataset* built_in_data_;
   std::vector<std::int32_t> labels_;
   std::vector<std::int64_t> sizes_;  ///< of the nodes' training sets, if the caller gives them
-  std::vector<LocalPart> local_parts_;
+  std::vector<Part> local_parts_;    ///< they index all nodes' test sets, concatenated
   std::vector<sim::PartRange> local_ranges_;  ///< by node; empty without `local_test=`
   std::optional<PythonOptimizer> optimizer_;
   /// A built-in model's fingerprint in release 5e45d5a9, whose buffers included batch-norm

@@ -210,29 +210,6 @@ class RoundNotes {
   std::string table_;
 };
 
-// Names the keys that make nodes differ, although a user who samples clients probably means those.
-void add_slot_notes(const ClusterConfig& cluster, std::vector<std::string>& notes) {
-  const auto add = [&](const char* key, bool is_set, const char* instead) {
-    if (is_set)
-      notes.push_back(fmt::format(
-          "cluster.{} belongs to the nodes, whichever clients are sampled; for clients, use "
-          "cluster.{}",
-          key, instead));
-  };
-  const auto differ = [](const auto& list) {
-    return std::ranges::count(list, list.front()) < std::ssize(list);
-  };
-  if (!cluster.has_client_steps()) {
-    const char* const instead = "client_speeds.step_time";
-    add("stragglers", !std::holds_alternative<sim::NoStragglers>(cluster.stragglers), instead);
-    add("step_time", cluster.step_time && differ(cluster.step_time->nominal), instead);
-    add("device", !cluster.step_time && differ(cluster.device), instead);
-  }
-  const NetworkConfig& network = cluster.network;
-  add("network.port", network.port && differ(*network.port), "client_speeds.download and upload");
-  add("network.upload", network.upload && differ(*network.upload), "client_speeds.upload");
-}
-
 // Names the keys of the nodes and the network that the clients' speeds replace.
 void add_speed_notes(const Scenario& scenario, std::vector<std::string>& notes) {
   const ClusterConfig &cluster = scenario.cluster, usual;
@@ -246,7 +223,7 @@ void add_speed_notes(const Scenario& scenario, std::vector<std::string>& notes) 
   for (const auto& [key, is_replaced] : std::initializer_list<std::pair<const char*, bool>>{
            {"cluster.step_time", steps && cluster.step_time},
            {"cluster.device", steps && cluster.device != usual.device},
-           {"cluster.precision", steps && cluster.precision != usual.precision},
+           {"cluster.precision", steps && cluster.precision > sim::Precision::kFloat32},
            {"cluster.stragglers", steps && cluster.stragglers != usual.stragglers},
            {"optimizer.foreach", steps && !scenario.optimizer.foreach},
            {"cluster.network.link",
@@ -278,7 +255,6 @@ std::string last_round_note(const Assembly& parts, std::int64_t steps) {
 
 std::vector<std::string> federated_notes(const Scenario& scenario, const Assembly& parts) {
   std::vector<std::string> notes;
-  if (parts.clients_take_turns) add_slot_notes(scenario.cluster, notes);
   if (scenario.cluster.client_speeds) add_speed_notes(scenario, notes);
   for (std::size_t i = 0; i < parts.phases.size(); ++i) {
     const RoundNotes of_phase(scenario, parts, i);

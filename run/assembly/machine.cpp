@@ -12,7 +12,6 @@
 #include "models/quadratic.h"
 #include "run/assembly/memory_budget.h"
 #include "run/assembly/network.h"
-#include "run/assembly/ordered_tests.h"
 #include "scenarios/config/scenario.h"
 #include "sim/cluster/client_speeds.h"
 #include "sim/cluster/nodes/profiles.h"
@@ -80,8 +79,7 @@ Task network_task(const Scenario& scenario, const NetworkWorkload& workload,
   const bool has_one_batch = needs_one_batch(scenario, workload);
   if (has_one_batch) keep_one_batch(config);
   models::Dataset data = models::load(config);
-  std::string note = data.has_classes() ? ordered_tests_note(scenario.run, data.test.classes())
-                                        : models::note_on(config, data);
+  std::string note = data.has_classes() ? "" : models::note_on(config, data);
   const bool leaves_out_tests = config.test_samples_evaluated < data.test.size();
   return {.learner = make_learner ? make_learner(config, std::move(data))
                                   : models::make_network_learner(config, std::move(data)),
@@ -91,9 +89,11 @@ Task network_task(const Scenario& scenario, const NetworkWorkload& workload,
           .leaves_out_tests = leaves_out_tests};
 }
 
-void slow_down(std::vector<base::Duration>& times, const Scenario& scenario) {
-  const int n = nodes(scenario.topology);
-  if (times.size() == 1) times.assign(static_cast<std::size_t>(n), times[0]);
+// Returns the step time of each node, or with client sampling of each client.
+std::vector<base::Duration> slowed_down(std::vector<base::Duration> times,
+                                        const Scenario& scenario) {
+  const int n = clients(scenario);
+  times.resize(static_cast<std::size_t>(n), times.front());
   const bool given = std::holds_alternative<sim::SlowNodes>(scenario.cluster.stragglers);
   const std::string key = given ? "cluster.stragglers.slow" : "cluster.stragglers.factor";
   const std::vector<int> idle = given ? std::vector<int>() : servers(scenario);  // are never drawn
@@ -106,6 +106,7 @@ void slow_down(std::vector<base::Duration>& times, const Scenario& scenario) {
     require_short(seconds, key, "a step of a straggler");
     times[i] = base::round_seconds(seconds);
   }
+  return times;
 }
 
 base::Duration modelled_step(const NamedDevice& named, const sim::StepWork& work) {
@@ -122,9 +123,15 @@ std::vector<base::Duration> step_times(const Scenario& scenario, const sim::Step
     times = cluster.step_time->nominal;
   else
     for (std::size_t i = 0; i < cluster.device.size(); ++i)
-      times.push_back(modelled_step(device_of(cluster, i), work));
-  if (!std::holds_alternative<sim::NoStragglers>(cluster.stragglers)) slow_down(times, scenario);
-  return times;
+      times.push_back(modelled_step(device_of(scenario, i), work));
+  if (std::holds_alternative<sim::NoStragglers>(cluster.stragglers) || has_slow_clients(scenario))
+    return times;
+  return slowed_down(std::move(times), scenario);
+}
+
+sim::Precision simulated(models::Precision precision) {
+  if (precision == models::Precision::kFloat32) return sim::Precision::kFloat32;
+  return precision == models::Precision::kTf32 ? sim::Precision::kTf32 : sim::Precision::kMixed;
 }
 
 double share_of_last_micro_batch(const WorkloadConfig& workload) {
@@ -239,12 +246,20 @@ void require_short(double seconds, const std::string& key, const std::string& wh
       .allowed = fmt::format("expected at most {}", base::to_string(kLongestActivity))});
 }
 
-NamedDevice device_of(const ClusterConfig& cluster, std::size_t place) {
-  const DeviceChoice& choice = cluster.device[place];
+NamedDevice device_of(const Scenario& scenario, std::size_t place) {
+  const DeviceChoice& choice = scenario.cluster.device[place];
   const auto* name = std::get_if<std::string>(&choice);
   NamedDevice device{"", name != nullptr ? sim::load_device(*name) : std::get<sim::Device>(choice)};
   device.name = name != nullptr ? *name : device.profile.description;
-  device.profile.precision = cluster.precision;
+  // The operators of a script have their own precision.
+  const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
+  if (scenario.cluster.precision) {
+    device.profile.precision = *scenario.cluster.precision;
+  } else if (workload != nullptr && !scenario.script) {
+    const sim::Precision trained = simulated(workload->precision);
+    if (device.profile.supports(trained)) device.profile.precision = trained;
+    device.profile.cudnn_tf32 = true;
+  }
   return device;
 }
 
@@ -280,6 +295,8 @@ sim::Cluster make_cluster(const Scenario& scenario, const sim::StepWork& work,
   const bool of_clients = scenario.cluster.has_client_steps();
   cluster.step_time = of_clients ? cluster.speeds->step_time : step_times(scenario, work);
   if (of_clients) cluster.step_time.resize(static_cast<std::size_t>(cluster.nodes));
+  if (has_slow_clients(scenario))
+    cluster.client_step_time = slowed_down(cluster.step_time, scenario);
   const std::optional<StepTimeConfig>& given = scenario.cluster.step_time;
   const bool spread = !of_clients && given && !std::holds_alternative<sim::Constant>(given->spread);
   cluster.jitter = spread ? given->spread : scenario.cluster.jitter;

@@ -73,8 +73,9 @@ struct NamedDevice {
   std::string name;
   sim::Device profile;
 };
-/// Returns entry `place` of cluster.device, which has one entry per node or one for all nodes.
-NamedDevice device_of(const scenarios::ClusterConfig& cluster, std::size_t place = 0);
+/// Returns entry `place` of cluster.device, which has one entry per node or one for all nodes,
+/// with the precision of the run.
+NamedDevice device_of(const scenarios::Scenario& scenario, std::size_t place = 0);
 
 models::NetworkLearnerConfig network_learner_config(const scenarios::Scenario& scenario,
                                                     const scenarios::NetworkWorkload& workload);

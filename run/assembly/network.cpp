@@ -13,16 +13,6 @@ namespace {
 
 using scenarios::NetworkConfig;
 
-// Returns the link between hosts, with the scenario's own values instead of the profile's.
-sim::LinkProfile outer_link(const NetworkConfig& network) {
-  sim::LinkProfile link = network.link ? sim::load_link(*network.link) : sim::LinkProfile{};
-  link.latency = network.latency.value_or(link.latency);
-  link.bandwidth = network.bandwidth.value_or(link.bandwidth);
-  if (network.nccl) link.nccl = network.nccl;
-  if (network.transport) link.transport = network.transport;
-  return link;
-}
-
 sim::LinkProfile with_nccl_rates(sim::LinkProfile link) {
   if (!link.nccl) return link;
   link.latency = link.nccl->latency;
@@ -73,6 +63,17 @@ std::optional<sim::NcclNetwork> nccl_network(const NetworkConfig& network, int n
 }
 
 }  // namespace
+
+sim::LinkProfile outer_link(const NetworkConfig& network) {
+  sim::LinkProfile link = network.link ? sim::load_link(*network.link) : sim::LinkProfile{};
+  if (network.link == sim::kAutoLink)
+    link.bandwidth = std::max(link.bandwidth, sim::max_own_bandwidth(network.fabric));
+  link.latency = network.latency.value_or(link.latency);
+  link.bandwidth = network.bandwidth.value_or(link.bandwidth);
+  if (network.nccl) link.nccl = network.nccl;
+  if (network.transport) link.transport = network.transport;
+  return link;
+}
 
 void connect(sim::Cluster& cluster, const NetworkConfig& network) {
   sim::NcclNetwork plain = network_for(false, network, cluster.nodes);

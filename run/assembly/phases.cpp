@@ -24,14 +24,16 @@ namespace {
 constexpr double kMaxBudgetRounds = 1e6;
 constexpr double kTie = 1e-9;  // a budget of exactly k rounds is enough for k
 
-SharedTopology topology_at(const std::string& key, const topologies::TopologySpec& spec) {
+SharedTopology topology_at(const std::string& key, const topologies::TopologySpec& spec,
+                           std::uint64_t seed) {
   try {
-    return std::make_shared<const topologies::Topology>(topologies::make_topology(spec));
+    return std::make_shared<const topologies::Topology>(make_topology(with_seed(spec, seed)));
   } catch (const base::InputError& error) {
-    // Unless the weights come from a file, the error is in one of the listed graphs.
+    // Unless the weights come from a file, the error is in a nested graph.
     const bool own = spec.mixing.rule == topologies::MixingRule::kFile;
+    const char* const nested = family_name(spec) == "matcha" ? ".graph" : ".graphs";
     throw base::InputError(
-        base::Problem{.key = key + (own ? ".mixing" : ".graphs"), .what = error.what()});
+        base::Problem{.key = key + (own ? ".mixing" : nested), .what = error.what()});
   }
 }
 
@@ -384,11 +386,12 @@ std::vector<SharedTopology> make_topologies(const Scenario& scenario) {
   std::vector<SharedTopology> all;
   base::AllProblems problems;
   SharedTopology shared;
-  problems.of([&] { shared = topology_at("topology", scenario.topology); });
+  problems.of([&] { shared = topology_at("topology", scenario.topology, scenario.seed); });
   for (std::size_t i = 0; i < scenario.phase.size(); ++i) {
     all.push_back(shared);
     if (const auto& own = scenario.phase[i].topology)
-      problems.of([&] { all[i] = topology_at(fmt::format("phase.{}.topology", i), *own); });
+      problems.of(
+          [&] { all[i] = topology_at(fmt::format("phase.{}.topology", i), *own, scenario.seed); });
   }
   problems.throw_if_any();
   if (all.empty()) all.push_back(shared);

@@ -58,6 +58,7 @@ void reject_foreign_results(const std::vector<PlannedRun>& runs, const std::stri
 std::string gossip_of(const scenarios::Scenario& scenario) {
   scenarios::Scenario part;
   part.script = scenario.script;
+  if (draws_graphs(scenario)) part.seed = scenario.seed;
   part.topology = scenario.topology;
   part.phase = scenario.phase;
   part.algorithm = scenario.algorithm;
@@ -194,23 +195,8 @@ std::string note_on_unused_graphs(const Batch& batch) {
                               : "");
 }
 
-std::string note_on_one_graph(const Batch& batch) {
-  std::set<std::uint64_t> seeds;
-  std::set<std::string> graph_seeds;
-  for (const PlannedRun& run : batch.runs) {
-    if (run.is_pilot() || !uses_graph(run.scenario)) continue;
-    const std::string graph_seed = value_of(run.scenario, "topology.seed");
-    if (graph_seed == scenarios::kNotGiven) continue;
-    seeds.insert(run.scenario.seed);
-    graph_seeds.insert(graph_seed);
-  }
-  if (seeds.size() < 2 || graph_seeds.size() > 1) return "";
-  return "all seeds use the same random graph, so their spread leaves out the variance between "
-         "graphs; to include it, vary topology.seed too";
-}
-
 std::vector<std::string> notes_on_graphs(const Batch& batch) {
-  std::vector<std::string> notes = {note_on_unused_graphs(batch), note_on_one_graph(batch)};
+  std::vector<std::string> notes = {note_on_unused_graphs(batch)};
   std::erase(notes, "");
   return notes;
 }

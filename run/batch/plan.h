@@ -57,9 +57,7 @@ std::vector<std::string> check_points(const Batch& batch);
 /// Returns a warning that names points that differ only in a topology that their algorithm doesn't
 /// use, or an empty string if there are none.
 std::string note_on_unused_graphs(const Batch& batch);
-/// Returns a warning if the points have several seeds but the same topology.seed, or "".
-std::string note_on_one_graph(const Batch& batch);
-/// Returns those of these two warnings that apply.
+/// Returns that warning as a list, which may be empty.
 std::vector<std::string> notes_on_graphs(const Batch& batch);
 
 struct PilotReport {

@@ -76,7 +76,7 @@ scenarios::ClusterConfig any_cluster(const scenarios::ClusterConfig& real) {
 // It only saves timing-only runs in the search. The answer's times have all fresh seeds.
 bool has_random_times(const Method& method) {
   const scenarios::ClusterConfig& cluster = method.scenario.cluster;
-  return method.coupling != Coupling::kNone ||
+  return method.coupling != Coupling::kNone || draws_graphs(method.scenario) ||
          !std::holds_alternative<sim::Constant>(cluster.jitter) ||
          (cluster.step_time && !std::holds_alternative<sim::Constant>(cluster.step_time->spread)) ||
          !std::holds_alternative<sim::NoStragglers>(cluster.stragglers);

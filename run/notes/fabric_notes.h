@@ -1,6 +1,6 @@
 // Notes on how the description of a network fabric was read.
 //
-//   for (const std::string& note : fabric_notes(scenario.cluster.network, limit)) print(note);
+//   for (const std::string& note : fabric_notes(scenario.cluster.network)) print(note);
 #pragma once
 
 #include <string>
@@ -11,8 +11,6 @@
 namespace consim::run {
 
 /// Lists the parts of a fabric's files and matrices that were ignored, completed or overridden.
-/// `limit` is the bandwidth of the hosts' link.
-std::vector<std::string> fabric_notes(const scenarios::NetworkConfig& network,
-                                      base::Bandwidth limit);
+std::vector<std::string> fabric_notes(const scenarios::NetworkConfig& network);
 
 }  // namespace consim::run

@@ -82,19 +82,11 @@ class IdleValues {
 
   int node_count() const { return parts_.machine.cluster.nodes; }
 
-  // Notes a fraction of the nodes that is rounded to the nearest integer.
-  void check_share(std::string_view key, double fraction) {
-    add("cluster.", {{key, fraction > 0 && std::llround(fraction * node_count()) == 0}},
-        fmt::format("{} of {} nodes rounds to no node", fraction, node_count()));
-  }
-
   void check_stragglers() {
     const sim::Stragglers& stragglers = scenario_.cluster.stragglers;
-    if (const auto* some = std::get_if<sim::Slowdown>(&stragglers)) {
-      check_share("stragglers", some->fraction);
+    if (const auto* some = std::get_if<sim::Slowdown>(&stragglers))
       add("cluster.", {{"stragglers", some->fraction == 0 || some->factor == 1}},
           some->fraction == 0 ? "fraction is 0" : "factor is 1");
-    }
     const auto is_one = [](const auto& entry) { return entry.second == 1; };
     if (const auto* listed = std::get_if<sim::SlowNodes>(&stragglers))
       add("cluster.", {{"stragglers", std::ranges::all_of(listed->slow, is_one)}},
@@ -113,8 +105,6 @@ class IdleValues {
     if (random == nullptr) return;
     add("cluster.", {{"members", *random == sim::RandomMembers{} || length_.steps < 3}},
         length_.steps < 3 ? "random churn needs at least 3 steps" : "late and leaving are 0");
-    check_share("members.late", random->late);
-    check_share("members.leaving", random->leaving);
   }
 
   void check_other_faults() {
@@ -126,7 +116,7 @@ class IdleValues {
     const bool has_attack = !std::holds_alternative<sim::NoAttack>(cluster.attackers);
     add("cluster.",
         {{"attackers", has_attack && !scenario_.run.timing_only && !parts_.phases[0].is_attacked}},
-        "it selects no node");
+        "fraction is 0");
   }
 
   void check_network() {

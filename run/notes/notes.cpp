@@ -81,9 +81,7 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
   add(ring_note(parts));
   add(range_note(parts));
   add(parts.machine.data_note);
-  for (const std::string& note :
-       fabric_notes(scenario.cluster.network, parts.machine.cluster.link.bandwidth))
-    add(note);
+  for (const std::string& note : fabric_notes(scenario.cluster.network)) add(note);
   for (const SharedTopology& topology : graphs) {
     add(topologies::facts(topology->spec).note);
     if (const auto* matcha = std::get_if<topologies::Matcha>(&topology->spec.family);

@@ -160,13 +160,16 @@ class UnusedKeys {
          {"optimizer.decay_norms_and_biases", !optimizer.decay_norms_and_biases},
          {"cluster.attackers", is_set(scenario_.cluster, &ClusterConfig::attackers)}});
     if (const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload))
-      keys.insert(keys.end(),
-                  {{"workload.augment", workload->augment},
-                   {"workload.threads_per_gradient", workload->threads_per_gradient > 1},
-                   {"workload.precision", is_set(*workload, &NetworkWorkload::precision)},
-                   {"workload.partition", is_set(*workload, &NetworkWorkload::partition) &&
-                                              parts_.machine.client_batches.empty()},
-                   {"workload.start_from", workload->start_from.has_value()}});
+      keys.insert(
+          keys.end(),
+          {{"workload.augment", workload->augment},
+           {"workload.threads_per_gradient", workload->threads_per_gradient > 1},
+           {"workload.precision", is_set(*workload, &NetworkWorkload::precision) &&
+                                      (scenario_.cluster.precision || scenario_.cluster.step_time ||
+                                       scenario_.cluster.has_client_steps())},
+           {"workload.partition", is_set(*workload, &NetworkWorkload::partition) &&
+                                      parts_.machine.client_batches.empty()},
+           {"workload.start_from", workload->start_from.has_value()}});
     add("", keys, "a timing-only run doesn't train or evaluate");
   }
 
@@ -286,7 +289,7 @@ class UnusedKeys {
     if (!cluster.step_time) return;
     add("",
         {{"cluster.device", is_set(cluster, &ClusterConfig::device)},
-         {"cluster.precision", is_set(cluster, &ClusterConfig::precision)},
+         {"cluster.precision", cluster.precision > sim::Precision::kFloat32},
          {"optimizer.foreach", !scenario_.optimizer.foreach}},
         "cluster.step_time replaces the modeled compute time");
   }

@@ -57,7 +57,7 @@ std::optional<topologies::Topology> recorded_topology(topologies::TopologySpec s
 // A result records a topology that comes from files only for its first phase.
 std::optional<topologies::Topology> topology_in(const ComparedRun& run,
                                                 const topologies::TopologySpec& spec) {
-  if (files_of(spec).empty()) return topologies::make_topology(spec);
+  if (files_of(spec).empty()) return make_topology(with_seed(spec, run.scenario.seed));
   const scenarios::Scenario& scenario = run.scenario;
   const auto own = scenario.phase.empty() ? std::nullopt : scenario.phase.front().topology;
   if (spec != own.value_or(scenario.topology)) return std::nullopt;

@@ -217,14 +217,6 @@ std::string gradients_sentence(const StudyAnswer& answer, const StudyDesign& des
       listed(design.ddp_differences));
 }
 
-bool has_random_graph(const StudyDesign& design) {
-  return std::ranges::any_of(design.phases, [&](const StudiedPhase& phase) {
-    const std::string own = fmt::format("phase.{}.topology.seed", phase.index);
-    const bool has_own = design.baseline.phase[phase.index].topology.has_value();
-    return value_of(design.baseline, has_own ? own : "topology.seed") != scenarios::kNotGiven;
-  });
-}
-
 void add_algorithm_caveat(const StudyDesign& design, Texts& caveats) {
   for (const scenarios::Phase& phase : design.baseline.phase) {
     if (phase.algorithm->control.none()) continue;
@@ -304,10 +296,6 @@ Texts caveats_of(const StudyAnswer& answer, const StudyDesign& design) {
         "DistributedDataParallel (DDP).");
   else if (!answer.is_ddp_better)
     caveats.push_back(gradients_sentence(answer, design));
-  if (has_random_graph(design))
-    caveats.emplace_back(
-        "All seeds use the same random graph, so the intervals leave out the variance between "
-        "graphs. A study with another topology.seed, in a new folder, would show it.");
   const auto uses_oracle = [](const StudiedPhase& phase) {
     return std::holds_alternative<sim::Oracle>(phase.control.estimator);
   };

@@ -16,6 +16,7 @@
 #include "base/errors.h"
 #include "run/assembly/assemble.h"
 #include "run/assembly/limits.h"
+#include "run/assembly/network.h"
 #include "run/timing/retiming.h"
 #include "run/timing/suggested_keys.h"
 #include "scenarios/loading/load.h"
@@ -98,7 +99,7 @@ void open_profiles(Scenario& scenario, const std::vector<std::string>& changes) 
                           changes_any("cluster.network.bandwidth") ||
                           changes_any("cluster.network.port");
   if (!network.link || !opens_link) return;
-  const sim::LinkProfile link = sim::load_link(*network.link);
+  const sim::LinkProfile link = outer_link(network);
   network.latency = link.latency;
   network.bandwidth = link.bandwidth;
   if (!network.transport) network.transport = link.transport;

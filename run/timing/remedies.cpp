@@ -117,6 +117,7 @@ class Remedies {
   }
 
   Overrides fastest_clients() const {
+    if (has_slow_clients(run_.scenario())) return {"cluster.stragglers={kind=\"none\"}"};
     if (!config_.has_client_steps()) return {};
     const auto [least, most] = std::ranges::minmax(run_.cluster().speeds->step_time);
     return least == most ? Overrides{} : client_steps(least);
@@ -133,7 +134,7 @@ class Remedies {
 
   // If only the stragglers' factors make the nodes differ, there is no need to list all step times.
   Overrides fastest(int node) const {
-    if (config_.has_client_steps()) return {};
+    if (config_.has_client_steps() || has_slow_clients(run_.scenario())) return {};
     std::vector<base::Duration> times = run_.cluster().step_time;
     const base::Duration shortest = std::ranges::min(times);
     const std::vector<double> factors =

@@ -82,6 +82,7 @@ bool apply_remedy(sim::Cluster& cluster, const Remedy& remedy) {
   switch (remedy.kind) {
     case Remedy::kCompute:
       cluster.step_time = {base::Duration{1}};
+      cluster.client_step_time.clear();
       cluster.jitter = sim::Constant{};
       return true;
     case Remedy::kStraggling:
@@ -156,11 +157,13 @@ Assembly assemble_recorded(scenarios::Scenario scenario, const results::ResultFi
 
 sim::Cluster recorded_cluster(scenarios::Scenario scenario, const results::ResultFile& file) {
   require_valid_record(file, nodes(scenario.topology));
-  scenario.cluster.stragglers = sim::NoStragglers{};  // the recorded times include them
+  if (!has_slow_clients(scenario))
+    scenario.cluster.stragglers = sim::NoStragglers{};  // the recorded times include them
   if (!scenario.cluster.step_time) scenario.cluster.step_time.emplace();
   std::vector<base::Duration>& nominal = scenario.cluster.step_time->nominal;
   nominal.clear();
   for (const std::int64_t ns : file.cluster.step_ns) nominal.emplace_back(ns);
+  if (has_slow_clients(scenario)) nominal = {std::ranges::min(nominal)};
   return make_cluster(scenario, {}, {file.work.message_bytes});
 }
 
@@ -225,7 +228,8 @@ Retimed Retiming::with(const std::vector<std::string>& overrides) const {
   scenarios::Scenario changed = scenarios::parse_scenario(text_, {.file = file_}, overrides);
   const bool loses_learner = needs_learner(scenario_) && !needs_learner(changed);
   scenarios::ClusterConfig& config = changed.cluster;
-  if (!config.step_time && config.stragglers == scenario_.cluster.stragglers) {
+  if (!config.step_time && config.stragglers == scenario_.cluster.stragglers &&
+      !has_slow_clients(changed)) {
     config.step_time.emplace().nominal = cluster().step_time;
     config.stragglers = sim::NoStragglers{};  // the recorded times include them
   } else if (!config.step_time) {

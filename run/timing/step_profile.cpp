@@ -17,7 +17,7 @@ StepProfile profile_step(scenarios::Scenario scenario,
   scenario.cluster.client_speeds.reset();
   scenario.run.timing_only = true;
   const Machine machine = make_machine(scenario, make ? make(scenario) : make_task(scenario));
-  const NamedDevice device = device_of(scenario.cluster);
+  const NamedDevice device = device_of(scenario);
   return {.device = device.name,
           .layers = layer_times(device.profile, machine.work),
           .parts = step_parts(device.profile, machine.work),

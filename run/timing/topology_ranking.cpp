@@ -83,9 +83,9 @@ void try_other_order(RankedGraph& ranked, const topologies::Graph& graph,
 
 RankedGraph rank_graph(const topologies::TopologySpec& spec, const sim::Cluster& cluster,
                        const Eigen::MatrixXd& costs, const RankingOptions& options) {
-  const topologies::Topology topology = topologies::make_topology(spec);
+  const topologies::Topology topology = make_topology(with_seed(spec, cluster.seed));
   const topologies::TopologyReport report = topologies::analyze(topology, options.with_fraction());
-  RankedGraph graph{report.spec, 1 - report.contraction_per_round.value_or(results::kNone)};
+  RankedGraph graph{to_string(spec), 1 - report.contraction_per_round.value_or(results::kNone)};
   analysis::GossipCost cost;
   cost.rounds_per_step = options.gossip_rounds;
   const auto needed = analysis::agreement(report, cost, options.fraction);
@@ -179,6 +179,9 @@ sim::Cluster cluster_to_rank(scenarios::Scenario scenario, const std::string& fi
   if (scenario.cluster.client_speeds)
     base::refuse_file(file, "a ranking needs speeds that belong to the nodes",
                       "replace cluster.client_speeds by cluster.step_time and cluster.network");
+  if (has_slow_clients(scenario))
+    base::refuse_file(file, "a ranking needs stragglers that are nodes",
+                      "remove cluster.clients or cluster.stragglers");
   if (scenario.script) {
     if (!scenario.cluster.step_time || !scenario.cluster.message_size)
       base::refuse_file(file, "the scenario launches a script, whose model is unknown",

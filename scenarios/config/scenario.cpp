@@ -179,6 +179,13 @@ std::optional<double> end_fraction(const Scenario& scenario, std::size_t phase) 
   return epoch * static_cast<double>(*steps) / static_cast<double>(*scenario.run.steps);
 }
 
+bool draws_graphs(const Scenario& scenario) {
+  return uses_run_seed(scenario.topology) ||
+         std::ranges::any_of(scenario.phase, [](const Phase& phase) {
+           return phase.topology && uses_run_seed(*phase.topology);
+         });
+}
+
 const AlgorithmConfig& algorithm_of(const Scenario& scenario, std::size_t phase) {
   return has_own_algorithm(scenario, phase) ? *scenario.phase[phase].algorithm : scenario.algorithm;
 }

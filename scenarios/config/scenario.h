@@ -75,10 +75,10 @@ using DeviceChoice = std::variant<std::string, sim::Device>;
 inline constexpr int kMaxFlowNodes = 8192;
 inline constexpr auto kMostFlowingNodes = kMaxFlowNodes;  // former name
 
-inline constexpr const char* kDefaultLink = "ethernet-10g";
+inline constexpr const char* kDefaultLink = sim::kAutoLink;
 
 /// The simulated network. It has either a link profile or both latency and bandwidth; a profile
-/// file is resolved to its latency and bandwidth.
+/// file is resolved to its latency and bandwidth. Only the default link may have a latency too.
 struct NetworkConfig {
   std::optional<std::string> link = kDefaultLink;  ///< name of a link profile
   std::optional<base::Duration> latency;           ///< alpha
@@ -127,7 +127,7 @@ inline int server_size(const NetworkConfig& network, int nodes) {
 
 struct ClusterConfig {
   std::vector<DeviceChoice> device = {"v100-sxm2-16gb"};  ///< one for all nodes, or one per node
-  sim::Precision precision = sim::Precision::kFloat32;
+  std::optional<sim::Precision> precision = {};           ///< default: that of the training
   /// Defaults to a time modeled from the step's counted work and the device.
   std::optional<StepTimeConfig> step_time;
   std::optional<base::Bytes> message_size;  ///< default: the size of all parameters
@@ -243,7 +243,7 @@ struct RunConfig {
   /// When each node's local model is evaluated. The averaged model always is.
   sim::LocalModels evaluate_local_models = sim::LocalModels::kEnd;
   bool evaluate_before_mixing = false;  ///< also evaluate local models before mixing
-  std::int64_t local_samples = 1000;    ///< local models use the first so many test samples
+  std::int64_t local_samples = 1000;    ///< maximum number of test samples for local models
   std::int64_t gradient_samples = 0;    ///< training samples for the averaged model's gradient
   bool sharpness = false;               ///< also measure the Hessian on these samples
   std::int64_t translations = 1000;     ///< test sentences that the averaged model translates
@@ -377,6 +377,12 @@ std::optional<std::int64_t> steps_per_epoch(const Scenario& scenario);
 inline int clients(const Scenario& scenario) {
   return scenario.cluster.clients.value_or(topologies::nodes(scenario.topology));
 }
+/// Returns whether cluster.stragglers slows down sampled clients instead of nodes.
+inline bool has_slow_clients(const Scenario& scenario) {
+  return clients(scenario) > topologies::nodes(scenario.topology) &&
+         !std::holds_alternative<sim::NoStragglers>(scenario.cluster.stragglers) &&
+         !scenario.cluster.has_client_steps();
+}
 /// Returns the nodes that have no data, in ascending order (sim::Roles).
 std::vector<int> servers(const Scenario& scenario);
 /// Returns the number of data shards: one for each client that isn't a server.
@@ -397,6 +403,9 @@ std::size_t phases_run(const Scenario& scenario);
 /// Returns the end of a phase as a fraction of the run's steps, without `run.end_after_phase`.
 /// Returns nullopt if that depends on the size of a dataset that has to be read first.
 std::optional<double> end_fraction(const Scenario& scenario, std::size_t phase);
+
+/// Returns whether the scenario's seed may change the topology of any phase.
+bool draws_graphs(const Scenario& scenario);
 
 const AlgorithmConfig& algorithm_of(const Scenario& scenario, std::size_t phase);
 /// Returns the key that configures the phase's algorithm: "phase.0.algorithm" or "algorithm".

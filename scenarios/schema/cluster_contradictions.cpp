@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 #include <set>
 
 #include "sim/cluster/nodes/profiles.h"
@@ -18,11 +19,13 @@ class ClusterContradictions : private Inspection {
   using Inspection::Inspection;
 
   void find() const {
+    check_slots();
     check_cluster();
     check_jitter();
     check_stragglers();
     check_outages();
     check_members();
+    check_churn();
     check_attackers();
     check_messages();
     check_clients();
@@ -53,12 +56,62 @@ class ClusterContradictions : private Inspection {
       check_profile("cluster.network.link", *cluster.network.link, sim::load_link);
   }
 
+  // Returns what stragglers and attackers select.
+  const char* unit() const { return scenario_.cluster.clients ? "client" : "node"; }
+
+  void reject_share(const std::string& key, double fraction, int all, const char* one) const {
+    if (fraction > 0)
+      add(key, fmt::format("{0} of {1} {2}s rounds to no {2}", fraction, all, one),
+          "expected a larger fraction, or 0");
+  }
+
   void check_stragglers() const {
+    if (!sound({"cluster.stragglers", "cluster.clients", "topology"})) return;
+    const auto* some = std::get_if<sim::Slowdown>(&scenario_.cluster.stragglers);
+    if (some != nullptr && std::llround(some->fraction * shard_count()) == 0)
+      reject_share("cluster.stragglers.fraction", some->fraction, shard_count(), unit());
     const auto* given = std::get_if<sim::SlowNodes>(&scenario_.cluster.stragglers);
-    if (given == nullptr || !sound({"cluster.stragglers", "topology"})) return;
-    if (const int last = given->slow.rbegin()->first; last >= nodes())
-      add(fmt::format("cluster.stragglers.slow.{}", last), fmt::format("there is no node {}", last),
-          fmt::format("expected 0 to {}", nodes() - 1));
+    if (given == nullptr) return;
+    if (const int last = given->slow.rbegin()->first; last >= clients(scenario_))
+      add(fmt::format("cluster.stragglers.slow.{}", last),
+          fmt::format("there is no {} {}", unit(), last),
+          fmt::format("expected 0 to {}", clients(scenario_) - 1));
+    for (const int server : servers(scenario_))
+      if (given->slow.contains(server))
+        add(fmt::format("cluster.stragglers.slow.{}", server),
+            fmt::format("node {} is a server, which computes no gradients", server),
+            "expected a worker");
+  }
+
+  void check_churn() const {
+    const auto* random = std::get_if<sim::RandomMembers>(&scenario_.cluster.members);
+    if (random == nullptr || !sound({"cluster.members", "topology"})) return;
+    const int all = static_cast<int>(nodes());
+    const auto stays = sim::stays_of(*random, {.nodes = all, .steps = kMaxSteps});
+    const auto late = std::ranges::count_if(stays, [](const auto& one) { return one.from > 0; });
+    if (late == 0) reject_share("cluster.members.late", random->late, all, "node");
+    if (late == std::ssize(stays))
+      reject_share("cluster.members.leaving", random->leaving, all, "node");
+  }
+
+  // A node runs another client in each round, so no client would have the node's own speed.
+  void check_slots() const {
+    if (!sound({"cluster.clients", "topology"}) || clients(scenario_) <= nodes()) return;
+    const auto check = [&](const std::string& key, const auto& list, const std::string& instead) {
+      if (sound({key}) && std::ranges::count(list, list.front()) < std::ssize(list))
+        add(key, "differs between nodes, but each round samples other clients for them",
+            "expected a single value; for clients that differ, use cluster.client_speeds." +
+                instead);
+    };
+    const ClusterConfig& cluster = scenario_.cluster;
+    if (cluster.step_time && !cluster.has_client_steps())
+      check("cluster.step_time", cluster.step_time->nominal, "step_time");
+    if (!cluster.step_time && !cluster.has_client_steps())
+      check("cluster.device", cluster.device, "step_time");
+    if (const auto& port = cluster.network.port)
+      check("cluster.network.port", *port, "download and upload");
+    if (const auto& upload = cluster.network.upload)
+      check("cluster.network.upload", *upload, "upload");
   }
 
   void check_outages() const {
@@ -89,7 +142,7 @@ class ClusterContradictions : private Inspection {
     const sim::Attack& attack = scenario_.cluster.attackers;
     if (!sound({"cluster.attackers", "cluster.clients", "topology"})) return;
     const int all = clients(scenario_);
-    const char* const one = scenario_.cluster.clients ? "client" : "node";
+    const char* const one = unit();
     const auto [fraction, named] = std::visit(
         []<class Kind>(const Kind& kind) -> sim::AttackingNodes {
           if constexpr (std::is_same_v<Kind, sim::NoAttack>)
@@ -98,10 +151,8 @@ class ClusterContradictions : private Inspection {
             return kind;
         },
         attack);
-    if (fraction > 0 && sim::attackers(attack, all, 0).empty())
-      add("cluster.attackers.fraction",
-          fmt::format("{0} of {1} {2}s rounds to no {2}", fraction, all, one),
-          "expected a larger fraction, or 0");
+    if (sim::attackers(attack, shard_count(), 0).empty())
+      reject_share("cluster.attackers.fraction", fraction, shard_count(), one);
     const std::set<int> each(named.begin(), named.end());
     const char* const key = "cluster.attackers.nodes";
     if (!each.empty() && *each.rbegin() >= all)
@@ -187,23 +238,23 @@ class ClusterContradictions : private Inspection {
 
   void check_precision() const {
     const ClusterConfig& cluster = scenario_.cluster;
-    if (cluster.precision == sim::Precision::kFloat32 || cluster.step_time) return;
+    if (!cluster.precision || cluster.step_time) return;
     if (!sound({"cluster.device", "cluster.precision"})) return;
     const auto reject = [&](const std::string& name) {
       add("cluster.precision",
           fmt::format("is not supported by the profile of the device \"{}\"", name),
-          "expected \"float32\", or a device whose profile has a peak throughput for this "
+          "expected \"auto\", or a device whose profile has a peak throughput for this "
           "precision");
     };
     std::set<std::string> names;
     for (const DeviceChoice& choice : cluster.device) {
       const auto* own = std::get_if<sim::Device>(&choice);
       if (own == nullptr) names.insert(std::get<std::string>(choice));
-      if (own != nullptr && !own->supports(cluster.precision)) return reject(own->description);
+      if (own != nullptr && !own->supports(*cluster.precision)) return reject(own->description);
     }
     for (const std::string& name : names) {
       try {
-        if (!sim::load_device(name).supports(cluster.precision)) return reject(name);
+        if (!sim::load_device(name).supports(*cluster.precision)) return reject(name);
       } catch (const base::InputError&) {  // check_profile reports it
       }
     }

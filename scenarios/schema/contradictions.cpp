@@ -245,6 +245,7 @@ static void find_gossip_contradictions(const Scenario& scenario, const Value& ro
 void require_consistent_algorithms(const Scenario& scenario) {
   Report report({""});
   find_gossip_contradictions(scenario, {Table{}, {}}, report);
+  if (!servers(scenario).empty()) find_cluster_contradictions(scenario, {Table{}, {}}, report);
   std::vector<base::Problem> problems = report.sorted();
   for (base::Problem& problem : problems) problem.line = problem.column = 0;  // there is no text
   if (!problems.empty()) throw base::InputError(std::move(problems));

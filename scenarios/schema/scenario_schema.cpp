@@ -63,8 +63,7 @@ Format<Scenario> describe() {
             .doc = "name of the run",
             .default_text = "the file name without `.toml`"})
       .add(&Scenario::seed, integer<std::uint64_t>(0, std::numeric_limits<std::int64_t>::max()),
-           {.name = "seed",
-            .doc = "random seed, below 2^63; random graphs use `topology.seed` instead"})
+           {.name = "seed", .doc = "random seed, below 2^63"})
       .add(&Scenario::topology, topologies::topology_format(),
            {.name = "topology",
             .doc = "the communication graph and its mixing weights",
@@ -160,9 +159,10 @@ void keep_later(const Value& root, const std::string& key, sim::LearningRate& ra
 }
 
 // Replaces the link profile with its latency and bandwidth, unless these are given. Other rates
-// don't make it another kind of link, so it keeps its transport.
+// don't make it another kind of link, so it keeps its transport. The default link's bandwidth
+// depends on the fabric, so it stays open.
 void override_link(NetworkConfig& network) {
-  if (!network.link) return;
+  if (!network.link || (network.link == kDefaultLink && !network.bandwidth)) return;
   try {
     const sim::LinkProfile link = sim::load_link(*network.link);
     network.latency = network.latency.value_or(link.latency);
@@ -326,11 +326,16 @@ Format<DeviceChoice> device() {
 // Long: a flat list of keys.
 Format<NetworkConfig> network() {
   const std::string with_link = "from the link profile";
+  std::vector<std::string> links = sim::link_names();
+  links.insert(links.begin(), kDefaultLink);
   Fields<NetworkConfig> fields;
   fields
       .add(&NetworkConfig::link,
-           optional(profile(sim::link_names(), "link"), "latency and bandwidth are given instead"),
-           {.name = "link", .doc = "profile with the latency and bandwidth between two nodes"})
+           optional(profile(links, "link"), "latency and bandwidth are given instead"),
+           {.name = "link",
+            .doc =
+                "profile with the latency and bandwidth between two nodes; `auto`: `ethernet-10g`, "
+                "but as fast as the fastest bandwidth in a fabric's matrix or file"})
       .add(&NetworkConfig::latency, optional(duration(Zero::kAllowed), with_link),
            {.name = "latency", .doc = "latency α; overrides the link profile"})
       .add(&NetworkConfig::bandwidth, optional(bandwidth(), with_link),
@@ -468,13 +473,15 @@ Format<ClusterConfig> cluster_format() {
       .add(&ClusterConfig::device, one_or_list(device(), "each node"),
            {.name = "device", .doc = "the simulated GPU or CPU of each node"})
       .add(&ClusterConfig::precision,
-           choice<sim::Precision>({{"float32", sim::Precision::kFloat32},
-                                   {"tf32", sim::Precision::kTf32},
-                                   {"mixed", sim::Precision::kMixed}}),
+           choice<std::optional<sim::Precision>>({{"auto", std::nullopt},
+                                                  {"float32", sim::Precision::kFloat32},
+                                                  {"tf32", sim::Precision::kTf32},
+                                                  {"mixed", sim::Precision::kMixed}}),
            {.name = "precision",
             .doc = "precision in which the simulated device runs float32 matrix products; `mixed`: "
-                   "mixed precision (AMP) with 16 bits, which also halves memory traffic. Affects "
-                   "only simulated time; the actual training follows `workload.precision`"})
+                   "mixed precision (AMP) with 16 bits, which also halves memory traffic; `auto`: "
+                   "that of `workload.precision`, with TF32 for convolutions and recurrent layers "
+                   "as in PyTorch, if the device supports them. Affects only simulated time"})
       .add(&ClusterConfig::step_time, optional(step_time(), "modeled from counted work and device"),
            {.name = "step_time", .doc = "compute time of a local step; overrides the modeled time"})
       .add(&ClusterConfig::message_size, optional(message_size(), "all parameters"),
@@ -489,7 +496,8 @@ Format<ClusterConfig> cluster_format() {
       .add(&ClusterConfig::stragglers,
            all_parts<sim::Stragglers>("kind", "how the stragglers are selected").format({}),
            {.name = "stragglers",
-            .doc = "stragglers: nodes that compute more slowly than their device allows"})
+            .doc = "stragglers: nodes that compute more slowly than their device allows. With more "
+                   "`clients` than nodes, clients are stragglers instead"})
       .add(&ClusterConfig::outages,
            all_parts<sim::OutageConfig>("kind", "when nodes are offline").format({}),
            {.name = "outages",

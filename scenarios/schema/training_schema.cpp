@@ -127,8 +127,8 @@ Fields<RunConfig> local_model_keys() {
                    "the step's mixing"})
       .add(&RunConfig::local_samples, integer<std::int64_t>(0, 100'000'000),
            {.name = "local_samples",
-            .doc = "maximum number of test samples for evaluating local models, taken from the "
-                   "start of the test set"});
+            .doc = "maximum number of test samples for evaluating local models; a fixed random "
+                   "subset"});
   return fields;
 }
 
@@ -137,13 +137,12 @@ Fields<RunConfig> evaluation_keys() {
   fields
       .add(&RunConfig::train_samples_evaluated, integer<std::int64_t>(0, 100'000'000),
            {.name = "train_samples_evaluated",
-            .doc = "maximum number of training samples per evaluation"})
+            .doc = "maximum number of training samples per evaluation; a fixed random subset"})
       .add(&RunConfig::test_samples_evaluated,
            optional(integer<std::int64_t>(1, 100'000'000),
                     fmt::format("all of them; {} with `dataset = \"text\"`", kTextsEvaluated)),
            {.name = "test_samples_evaluated",
-            .doc = "maximum number of test samples per evaluation, taken from the start of the "
-                   "test set"})
+            .doc = "maximum number of test samples per evaluation; a fixed random subset"})
       .add(&RunConfig::evaluation_batch_size,
            optional(integer<std::int64_t>(1, 100'000'000),
                     "4 training batches, up to 500; built-in: 500, or 1 batch of text"),
@@ -173,7 +172,8 @@ Fields<RunConfig> evaluation_keys() {
       .add(&RunConfig::translations, integer<std::int64_t>(0, 100'000'000),
            {.name = "translations",
             .doc = "maximum number of test sentences that the averaged model translates per "
-                   "evaluation, for the BLEU score `test_bleu`; only for translation models"});
+                   "evaluation, for the BLEU score `test_bleu`; a fixed random subset, and only "
+                   "for translation models"});
   return fields;
 }
 
@@ -353,8 +353,8 @@ Fields<NetworkWorkload> network_keys() {
            {.name = "precision",
             .doc = "numerical precision of training; `tf32`: matrix products on GPUs round their "
                    "inputs to a 10-bit mantissa; `bfloat16`, `float16`: mixed precision, with "
-                   "16-bit matrix products and convolutions. Changes the results; simulated time "
-                   "follows `cluster.precision`"})
+                   "16-bit matrix products and convolutions. Changes the results, and the "
+                   "simulated time unless `cluster.precision` is set"})
       .add(&NetworkWorkload::partition,
            all_parts<models::PartitionKind>("kind",
                                             "the partitioning scheme; all kinds except `iid` keep "

@@ -18,8 +18,11 @@ constexpr base::Duration kForever = base::kEndOfTime.time_since_epoch();
 base::Duration compute_time(const Cluster& cluster, base::NodeId node, std::uint32_t step) {
   const auto index = cluster.step_time.size() == 1 ? 0 : static_cast<std::size_t>(node);
   base::Duration nominal = cluster.step_time[index];
-  if (cluster.speeds && !cluster.speeds->step_time.empty()) [[unlikely]]
-    nominal = cluster.speeds->step_time[static_cast<std::size_t>(client_on(cluster, node, step))];
+  const std::vector<base::Duration>& of_clients = cluster.speeds && cluster.client_step_time.empty()
+                                                      ? cluster.speeds->step_time
+                                                      : cluster.client_step_time;
+  if (!of_clients.empty()) [[unlikely]]
+    nominal = of_clients[static_cast<std::size_t>(client_on(cluster, node, step))];
   if (std::holds_alternative<Constant>(cluster.jitter)) return std::min(nominal, kForever);
   const double factor = draw(cluster.jitter, cluster.seed, node, step);
   const double drawn = static_cast<double>(nominal.count()) * factor;

@@ -64,6 +64,8 @@ struct Cluster {
   /// Returns the client that a node runs in a step. Null if node i runs client i.
   std::function<base::NodeId(base::NodeId, std::int64_t)> client = {};
   int servers = 0;  ///< number of nodes that compute no gradients, in an asynchronous run
+  /// Replaces `step_time` if sampled clients are stragglers: one value per client, or none.
+  std::vector<base::Duration> client_step_time = {};
 };
 
 inline base::NodeId client_on(const Cluster& cluster, base::NodeId node, std::int64_t step) {

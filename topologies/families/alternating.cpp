@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/description/tagged.h"
 #include "base/names.h"
+#include "topologies/families/keys.h"
 #include "topologies/spec.h"
 
 namespace consim::topologies {
@@ -131,7 +132,9 @@ std::string note_of_names(const std::vector<TopologySpec>& graphs) {
 
 }  // namespace
 
-bool Alternating::operator==(const Alternating& other) const { return graphs == other.graphs; }
+bool Alternating::operator==(const Alternating& other) const {
+  return graphs == other.graphs && seed == other.seed;
+}
 
 description::Part<Alternating> Alternating::part() {
   using namespace description;
@@ -140,6 +143,7 @@ description::Part<Alternating> Alternating::part() {
            {.name = kKey,
             .doc = "the topologies to cycle through, each as a spec such as \"ring:n=32\"",
             .required = true})
+      .add(&Alternating::seed, topologies::seed(), seed_key())
       .check(fit_together);
   return {"alternating", "cycles through a list of graphs, one per round", keys,
           "alternating:graphs=ring:n=32+exponential:n=32"};
@@ -163,7 +167,9 @@ FamilyFacts Alternating::facts() const {
 MixingMatrix native_weights(const Alternating& alternating, std::int64_t round) {
   CONSIM_ASSERT(!alternating.graphs.empty());
   const std::int64_t count = std::ssize(alternating.graphs);
-  return mixing_matrix(alternating.graphs[static_cast<std::size_t>(round % count)], round / count);
+  const TopologySpec& graph = alternating.graphs[static_cast<std::size_t>(round % count)];
+  if (!alternating.seed || !uses_run_seed(graph)) return mixing_matrix(graph, round / count);
+  return mixing_matrix(with_seed(graph, *alternating.seed), round / count);
 }
 
 }  // namespace consim::topologies

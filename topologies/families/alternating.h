@@ -23,6 +23,7 @@ struct TopologySpec;
 
 struct Alternating {
   std::vector<TopologySpec> graphs;
+  GraphSeed seed = {};  ///< for the random graphs that have none
   bool operator==(const Alternating& other) const;
 
   static description::Part<Alternating> part();

@@ -13,7 +13,7 @@ namespace {
 
 std::vector<int> drawn_shifts(const EquiStatic& graph) {
   CONSIM_ASSERT(graph.nodes >= 1 && graph.shifts >= 1, graph.nodes, graph.shifts);
-  base::RandomStream random(graph.seed, base::Purpose::kTopology);
+  base::RandomStream random(graph.seed.value_or(kDefaultSeed), base::Purpose::kTopology);
   std::vector<int> drawn;
   for (int i = 0; i < graph.shifts && graph.nodes > 1; ++i)
     drawn.push_back(1 +
@@ -118,7 +118,7 @@ FamilyFacts EquiDyn::facts() const {
 MixingMatrix native_weights(const EquiDyn& graph, std::int64_t round) {
   CONSIM_ASSERT(graph.nodes >= 1 && 0 <= round && round >> 32 == 0, graph.nodes, round);
   if (graph.nodes == 1) return circulant_weights(1, {});
-  base::RandomStream random(graph.seed, base::Purpose::kTopology,
+  base::RandomStream random(graph.seed.value_or(kDefaultSeed), base::Purpose::kTopology,
                             {.step = static_cast<std::uint64_t>(round)});
   const auto n = static_cast<std::uint64_t>(graph.nodes);
   const int shift = 1 + static_cast<int>(random.below(n - 1));

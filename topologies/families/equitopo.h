@@ -26,7 +26,7 @@ struct EquiStatic {
   int nodes = 1;
   int shifts = 1;  ///< M
   bool directed = false;
-  std::uint64_t seed = kDefaultSeed;
+  GraphSeed seed = {};
   bool operator==(const EquiStatic&) const = default;
 
   static description::Part<EquiStatic> part();
@@ -55,7 +55,7 @@ std::vector<std::complex<double>> native_eigenvalues(const EquiStatic& graph);
 struct EquiDyn {
   int nodes = 1;
   bool directed = true;
-  std::uint64_t seed = kDefaultSeed;
+  GraphSeed seed = {};
   bool operator==(const EquiDyn&) const = default;
 
   static description::Part<EquiDyn> part();

@@ -17,6 +17,9 @@
 
 namespace consim::topologies {
 
+/// The seed of a random graph. If it is empty, a run fills in its own (with_seed in spec.h), and
+/// kDefaultSeed applies outside of runs.
+using GraphSeed = std::optional<std::uint64_t>;
 inline constexpr std::uint64_t kDefaultSeed = 1;
 
 /// Whether a family defines its own mixing weights, and whether they are its default.

@@ -36,13 +36,28 @@ Key nodes_key(const std::string& default_text) {
           .default_text = default_text};
 }
 
-Format<std::uint64_t> seed() {
-  return integer<std::uint64_t>(0, std::numeric_limits<std::int64_t>::max());
+Format<GraphSeed> seed() {
+  constexpr const char* kOfRun = "run";
+  const Allowed numbers = integer_range(0, std::numeric_limits<std::int64_t>::max());
+  return plain_format<GraphSeed>(
+      {numbers.text + ", or \"run\"", either_schema(numbers.schema, names_schema({kOfRun}))},
+      [](const Value& value, const At&) -> std::optional<GraphSeed> {
+        if (const auto* text = value.get<std::string>(); text && *text == kOfRun)
+          return std::make_optional(GraphSeed());
+        const auto* number = value.get<std::int64_t>();
+        if (number == nullptr || *number < 0) return std::nullopt;
+        return GraphSeed(static_cast<std::uint64_t>(*number));
+      },
+      [](const GraphSeed& own) {
+        return own ? Value{static_cast<std::int64_t>(*own), {}} : Value{std::string(kOfRun), {}};
+      });
 }
 
 Key seed_key() {
   return {.name = "seed",
-          .doc = "seed of the random graph, independent of the run's `seed`; below 2^63"};
+          .doc =
+              "seed of the random graph, below 2^63; `run`: the scenario's `seed`, or 1 without "
+              "a scenario"};
 }
 
 std::optional<std::int64_t> number_of(const Given& given, const std::string& key) {

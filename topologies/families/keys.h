@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/description/tagged.h"
+#include "topologies/families/family.h"
 #include "topologies/graph.h"
 
 namespace consim::topologies {
@@ -19,7 +20,7 @@ description::Format<int> power_of_two();
 description::Key nodes_key(const std::string& default_text = {});
 
 /// Format of the seed of a random graph.
-description::Format<std::uint64_t> seed();
+description::Format<GraphSeed> seed();
 description::Key seed_key();
 
 template <class F>

@@ -323,7 +323,7 @@ FamilyFacts Matcha::facts() const {
 MixingMatrix native_weights(const Matcha& matcha, std::int64_t round) {
   CONSIM_ASSERT(matcha.plan != nullptr && 0 <= round && round >> 32 == 0, round);
   const MatchaPlan& plan = *matcha.plan;
-  base::RandomStream random(matcha.seed, base::Purpose::kTopology,
+  base::RandomStream random(matcha.seed.value_or(kDefaultSeed), base::Purpose::kTopology,
                             {.step = static_cast<std::uint64_t>(round)});
   std::vector<EdgeWeight> active;
   for (std::size_t j = 0; j < plan.matchings.size(); ++j)

@@ -66,7 +66,7 @@ MatchaPlan plan_matcha(const Graph& graph, double budget);
 struct Matcha {
   std::string graph;  ///< spec of the base graph, such as "torus:nodes=16"
   double budget = 1;  ///< expected fraction of active matchings
-  std::uint64_t seed = kDefaultSeed;
+  GraphSeed seed = {};
   std::shared_ptr<const MatchaPlan> plan = {};  ///< computed when the spec is parsed
   bool operator==(const Matcha& other) const;
 

@@ -34,7 +34,7 @@ description::Part<ErdosRenyi> ErdosRenyi::part() {
 FamilyFacts ErdosRenyi::facts() const { return {.nodes = nodes}; }
 
 Graph make_graph(const ErdosRenyi& graph) {
-  base::RandomStream random(graph.seed, base::Purpose::kTopology);
+  base::RandomStream random(graph.seed.value_or(kDefaultSeed), base::Purpose::kTopology);
   const std::int64_t n = graph.nodes;
   std::vector<Edge> edges;
   // Pairs (i, j) with j < i are numbered row by row, and the selected ones arrive in order.
@@ -141,7 +141,7 @@ Graph draw_regular(int nodes, int degree, base::RandomStream& random) {
 }
 
 Graph make_graph(const RandomRegular& graph) {
-  base::RandomStream random(graph.seed, base::Purpose::kTopology);
+  base::RandomStream random(graph.seed.value_or(kDefaultSeed), base::Purpose::kTopology);
   return draw_regular(graph.nodes, graph.degree, random);
 }
 
@@ -191,7 +191,7 @@ FamilyFacts StochasticBlock::facts() const { return {.nodes = nodes}; }
 
 Graph make_graph(const StochasticBlock& graph) {
   CONSIM_ASSERT(1 <= graph.blocks && graph.blocks <= graph.nodes, graph.blocks, graph.nodes);
-  base::RandomStream random(graph.seed, base::Purpose::kTopology);
+  base::RandomStream random(graph.seed.value_or(kDefaultSeed), base::Purpose::kTopology);
   std::vector<Edge> edges;
   for (std::int64_t a = 0; a < graph.blocks; ++a) {
     const std::int64_t first = first_of(graph, a), size = first_of(graph, a + 1) - first;
@@ -269,7 +269,7 @@ Graph make_graph(const WattsStrogatz& graph) {
   const NodeId n = graph.nodes;
   CONSIM_ASSERT(2 <= graph.neighbours && graph.neighbours < n && graph.neighbours % 2 == 0,
                 graph.neighbours, n);
-  base::RandomStream random(graph.seed, base::Purpose::kTopology);
+  base::RandomStream random(graph.seed.value_or(kDefaultSeed), base::Purpose::kTopology);
   OwnEdges edges(n, graph.neighbours / 2);
   std::vector<NodeId> degree(static_cast<std::size_t>(n), graph.neighbours);
   for (std::size_t s = 0; s < static_cast<std::size_t>(graph.neighbours / 2); ++s)
@@ -323,7 +323,7 @@ FamilyFacts BarabasiAlbert::facts() const { return {.nodes = nodes}; }
 Graph make_graph(const BarabasiAlbert& graph) {
   const NodeId n = graph.nodes, m = graph.attachments;
   CONSIM_ASSERT(1 <= m && m < n, m, n);
-  base::RandomStream random(graph.seed, base::Purpose::kTopology);
+  base::RandomStream random(graph.seed.value_or(kDefaultSeed), base::Purpose::kTopology);
   std::vector<Edge> edges;
   std::vector<NodeId> ends;  // each node, repeated as often as its degree
   ends.reserve(2 * static_cast<std::size_t>(m) * static_cast<std::size_t>(n - m));
@@ -429,7 +429,7 @@ FamilyFacts RandomGeometric::facts() const { return {.nodes = nodes}; }
 
 Graph make_graph(const RandomGeometric& graph) {
   CONSIM_ASSERT(graph.nodes >= 1 && 0 <= graph.radius && graph.radius <= 1, graph.radius);
-  base::RandomStream random(graph.seed, base::Purpose::kTopology);
+  base::RandomStream random(graph.seed.value_or(kDefaultSeed), base::Purpose::kTopology);
   std::vector<Place> places(static_cast<std::size_t>(graph.nodes));
   for (NodeId i = 0; i < graph.nodes; ++i) {
     const double x = random.uniform();

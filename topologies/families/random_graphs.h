@@ -20,7 +20,7 @@ namespace consim::topologies {
 struct ErdosRenyi {
   int nodes = 1;
   double probability = 0;  ///< p
-  std::uint64_t seed = kDefaultSeed;
+  GraphSeed seed = {};
   bool operator==(const ErdosRenyi&) const = default;
 
   static description::Part<ErdosRenyi> part();
@@ -44,7 +44,7 @@ Graph make_graph(const ErdosRenyi& graph);
 struct RandomRegular {
   int nodes = 1;
   int degree = 0;
-  std::uint64_t seed = kDefaultSeed;
+  GraphSeed seed = {};
   bool operator==(const RandomRegular&) const = default;
 
   static description::Part<RandomRegular> part();
@@ -71,7 +71,7 @@ struct StochasticBlock {
   int blocks = 1;
   double within = 0;
   double between = 0;
-  std::uint64_t seed = kDefaultSeed;
+  GraphSeed seed = {};
   bool operator==(const StochasticBlock&) const = default;
 
   static description::Part<StochasticBlock> part();
@@ -94,7 +94,7 @@ struct WattsStrogatz {
   int nodes = 1;
   int neighbours = 2;  ///< k, even
   double rewire = 0;   ///< p
-  std::uint64_t seed = kDefaultSeed;
+  GraphSeed seed = {};
   bool operator==(const WattsStrogatz&) const = default;
 
   static description::Part<WattsStrogatz> part();
@@ -118,7 +118,7 @@ Graph make_graph(const WattsStrogatz& graph);
 struct BarabasiAlbert {
   int nodes = 2;
   int attachments = 1;  ///< m
-  std::uint64_t seed = kDefaultSeed;
+  GraphSeed seed = {};
   bool operator==(const BarabasiAlbert&) const = default;
 
   static description::Part<BarabasiAlbert> part();
@@ -142,7 +142,7 @@ struct RandomGeometric {
   int nodes = 1;
   double radius = 0;
   bool wrap = false;
-  std::uint64_t seed = kDefaultSeed;
+  GraphSeed seed = {};
   bool operator==(const RandomGeometric&) const = default;
 
   static description::Part<RandomGeometric> part();

@@ -28,7 +28,7 @@ FamilyFacts RandomMatching::facts() const {
 
 Graph round_graph(const RandomMatching& graph, std::int64_t round) {
   CONSIM_ASSERT(graph.nodes >= 1 && 0 <= round && round >> 32 == 0, graph.nodes, round);
-  base::RandomStream random(graph.seed, base::Purpose::kTopology,
+  base::RandomStream random(graph.seed.value_or(kDefaultSeed), base::Purpose::kTopology,
                             {.step = static_cast<std::uint64_t>(round)});
   std::vector<NodeId> order(static_cast<std::size_t>(graph.nodes));
   std::iota(order.begin(), order.end(), 0);
@@ -54,7 +54,7 @@ FamilyFacts Epidemic::facts() const {
 
 Graph round_graph(const Epidemic& graph, std::int64_t round) {
   CONSIM_ASSERT(0 <= round && round >> 32 == 0, round);
-  base::RandomStream random(graph.seed, base::Purpose::kTopology,
+  base::RandomStream random(graph.seed.value_or(kDefaultSeed), base::Purpose::kTopology,
                             {.step = static_cast<std::uint64_t>(round)});
   return draw_regular(graph.nodes, graph.degree, random);
 }

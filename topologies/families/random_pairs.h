@@ -47,7 +47,7 @@ void for_each_chosen(base::RandomStream& random, std::int64_t count, double prob
 
 struct RandomMatching {
   int nodes = 1;
-  std::uint64_t seed = kDefaultSeed;
+  GraphSeed seed = {};
   bool operator==(const RandomMatching&) const = default;
 
   static description::Part<RandomMatching> part();
@@ -70,7 +70,7 @@ Graph round_graph(const RandomMatching& graph, std::int64_t round);
 struct Epidemic {
   int nodes = 1;
   int degree = 0;
-  std::uint64_t seed = kDefaultSeed;
+  GraphSeed seed = {};
   bool operator==(const Epidemic&) const = default;
 
   static description::Part<Epidemic> part();

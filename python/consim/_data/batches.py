@@ -60,7 +60,6 @@ class Settings:
     is_timing_only: bool = False
     keeps_last_batch: bool = False  # a local epoch ends with a partial batch
     nodes: int = 1  # or clients
-    local_samples: int | None = None  # the first so many of a node's test set are used
 
 
 @dataclasses.dataclass(frozen=True)
@@ -123,8 +122,6 @@ class Batches:
         self.train = train if len(used) == len(train) and not data.partition else Selection(train, used)
         self.test = test
         self._sets = {**data.sets, "train": self.train, "test": test}
-        if data.local_test and 0 < (settings.local_samples or 0) < data.local_test.sizes.max():
-            note(f"local_test: only the first run.local_samples = {settings.local_samples} samples of a node are used")
         self._seed = settings.seed
         self._flipped = frozenset(settings.flipped_nodes)
         if self._flipped and len(train.labels) == 0:

@@ -53,18 +53,6 @@ class Task:
     def has_partition(self) -> bool:
         return len(self.data.node_samples) > 0
 
-    @property
-    def has_local_tests(self) -> bool:
-        return self.data.local_test is not None
-
-    @property
-    def loader_batch_size(self) -> int | None:
-        return self.loaders.batch_size
-
-    @property
-    def test_labels(self) -> numpy.ndarray:
-        return self.test.labels
-
     def use_nodes(self, nodes: int) -> int:
         return self.data.use_nodes(nodes)
 

@@ -230,13 +230,18 @@ Part<Dgx1> Dgx1::part() {
 }
 
 Part<DirectFabric> DirectFabric::part() {
-  return {
-      "direct", "nodes are linked directly along a graph, without switches, and forward messages",
-      Fields<DirectFabric>().add(&DirectFabric::graph, topologies::topology_format(),
-                                 {.name = "graph",
-                                  .doc = "graph whose edges are the links, with the keys of "
-                                         "`[topology]`; it must have as many nodes as the cluster",
-                                  .required = true})};
+  return {"direct",
+          "nodes are linked directly along a graph, without switches, and forward messages",
+          Fields<DirectFabric>()
+              .add(&DirectFabric::graph, topologies::topology_format(),
+                   {.name = "graph",
+                    .doc = "graph whose edges are the links, with the keys of "
+                           "`[topology]`; it must have as many nodes as the cluster",
+                    .required = true})
+              .check([](DirectFabric& direct, const Given&) {  // all seeds run on the same hardware
+                direct.graph = with_seed(direct.graph, topologies::kDefaultSeed);
+                return true;
+              })};
 }
 
 Part<FabricFile> FabricFile::part() {
@@ -283,6 +288,19 @@ int hosts_together(const FabricConfig& config) {
         return std::is_same_v<decltype(fabric), const Dgx1&> ? Dgx1::kGpus : 1;
       },
       config);
+}
+
+base::Bandwidth max_own_bandwidth(const FabricConfig& config) {
+  base::Bandwidth most{0};
+  if (const auto* file = std::get_if<FabricFile>(&config))
+    for (const Cable& cable : file->cables) {
+      if (cable.bandwidth == base::Bandwidth{0}) return cable.bandwidth;
+      most = std::max({most, cable.bandwidth, cable.back});
+    }
+  if (const auto* regions = std::get_if<RegionFabric>(&config))
+    for (const std::optional<double>& rate : regions->used(regions->bytes_per_second))
+      most = std::max(most, base::Bandwidth{rate.value_or(0)});
+  return most;
 }
 
 Fabric make_fabric(const FabricConfig& config, int hosts, const HostLink& link) {

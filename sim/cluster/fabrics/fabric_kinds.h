@@ -114,6 +114,10 @@ struct HostLink {
 /// grouped.
 int hosts_together(const FabricConfig& config);
 
+/// Returns the maximum bandwidth in the fabric's own matrix or file. Regions without hosts don't
+/// count. Returns 0 if it has none, or if a file leaves some links to the HostLink.
+base::Bandwidth max_own_bandwidth(const FabricConfig& config);
+
 /// Builds a fabric. Requires hosts >= 1. For a direct fabric, `hosts` must equal the number of
 /// nodes in its graph; for a file, it must not exceed the number of vertices.
 Fabric make_fabric(const FabricConfig& config, int hosts, const HostLink& link);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <set>
 
 #include "base/description/tagged.h"
 #include "base/errors.h"
@@ -321,6 +322,16 @@ description::Format<std::optional<std::string>> region_unit_format(const TextRow
 }
 
 }  // namespace
+
+RegionValues RegionFabric::used(const RegionValues& all) const {
+  if (placement.empty() || all.empty()) return all;
+  const std::set<std::size_t> with_hosts(placement.begin(), placement.end());
+  RegionValues entries;
+  for (const std::size_t from : with_hosts)
+    for (const std::size_t to : with_hosts)
+      entries.push_back(all[from * static_cast<std::size_t>(regions) + to]);
+  return entries;
+}
 
 description::Part<RegionFabric> RegionFabric::part() {
   using namespace description;

@@ -51,6 +51,9 @@ struct RegionFabric {
   std::vector<std::string> notes = {};
   std::vector<std::string> names = {};  ///< empty if the regions are only numbered
 
+  /// Returns the entries of a row-major matrix that are between regions with hosts.
+  std::vector<std::optional<double>> used(const std::vector<std::optional<double>>& all) const;
+
   bool operator==(const RegionFabric&) const = default;
   static description::Part<RegionFabric> part();
 };

@@ -276,7 +276,8 @@ description::Part<Slowdown> Slowdown::part() {
           Fields<Slowdown>()
               .add(&Slowdown::fraction, number({.least = 0, .most = 1}),
                    {.name = "fraction",
-                    .doc = "fraction of the nodes that are stragglers; their number is rounded to "
+                    .doc = "fraction of the nodes or clients that are stragglers; their number is "
+                           "rounded to "
                            "the nearest integer",
                     .required = true})
               .add(&Slowdown::factor, number({.least = 1, .most = 1e6}),
@@ -326,10 +327,11 @@ Format<std::map<int, double>> factors_by_node() {
 
 Part<SlowNodes> SlowNodes::part() {
   return {"nodes", "the nodes listed in `slow` are slower in every step",
-          Fields<SlowNodes>().add(&SlowNodes::slow, factors_by_node(),
-                                  {.name = "slow",
-                                   .doc = "factors that multiply the compute times, by node index",
-                                   .required = true})};
+          Fields<SlowNodes>().add(
+              &SlowNodes::slow, factors_by_node(),
+              {.name = "slow",
+               .doc = "factors that multiply the compute times, by node or client index",
+               .required = true})};
 }
 
 // With Slowdown, the stragglers are the first nodes of a random permutation.

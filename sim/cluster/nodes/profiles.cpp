@@ -93,9 +93,11 @@ double memory_seconds(const Device& device, const OperatorWork& work) {
 
 // Returns the peak FLOP/s of the tensor cores, if the operator runs on them.
 std::optional<base::FlopRate> tensor_peak(const Device& device, const OperatorWork& work) {
+  if (!work.multiplies_matrices) return std::nullopt;
   const Precision precision = precision_of(device, work.mode);
-  if (!work.multiplies_matrices || precision == Precision::kFloat32) return std::nullopt;
-  return precision == Precision::kTf32 ? device.peak_tf32 : device.peak_half;
+  if (precision == Precision::kMixed) return device.peak_half;
+  const bool is_cudnn = device.cudnn_tf32 && work.matrix_kernel == MatrixKernel::kOther;
+  return precision == Precision::kTf32 || is_cudnn ? device.peak_tf32 : std::nullopt;
 }
 
 std::optional<double> own_efficiency(const Device& device, MatrixKernel kernel) {
@@ -275,6 +277,7 @@ Device load_device(const std::string& name) {
 }
 
 LinkProfile load_link(const std::string& name) {
+  if (name == kAutoLink) return load_link("ethernet-10g");
   Report report({name});
   return read_profile<LinkProfile>(text_of(name, embedded_links()), name, report);
 }

@@ -40,7 +40,8 @@ namespace consim::sim {
 // maximum. With `product_overlap` = v, a product on tensor cores takes a + m − v·min(a, m).
 //
 // `Device::precision` converts float32 operators. In mixed precision, all of them except the
-// optimizer's also move half as many bytes, unless the program has its own autocast.
+// optimizer's also move half as many bytes, unless the program has its own autocast. With
+// `Device::cudnn_tf32`, float32 convolutions and recurrent layers use TF32, as in PyTorch.
 //
 // Copies to and from the host take bytes / `host_bandwidth`. For callers that don't fuse operators
 // as the launcher does, `OperatorMode::is_compiled` estimates torch.compile: it leaves 0.4 of the
@@ -71,6 +72,7 @@ struct Device {
   std::optional<double> product_efficiency = {}, attention_efficiency = {};
   base::Bandwidth host_bandwidth{12e9};
   std::optional<double> product_overlap = {};  ///< v; empty: 0 with `product_efficiency`, else 1
+  bool cudnn_tf32 = false;                     ///< set by the run, like `precision`
   bool operator==(const Device&) const = default;
 
   /// Whether the device supports the precision.
@@ -155,6 +157,9 @@ std::vector<std::string> link_names();
 
 /// Whether `name` is the path of a profile file instead of the name of a built-in profile.
 bool is_profile_path(std::string_view name);
+
+/// The link of a scenario that names none. It loads as "ethernet-10g".
+inline constexpr const char* kAutoLink = "auto";
 
 /// These load a profile by name or path. They throw InputError for an invalid file or an unknown
 /// name, suggesting the closest one.

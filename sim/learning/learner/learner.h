@@ -190,7 +190,7 @@ struct ModelInputs {
   std::vector<double> mean = {}, deviation = {};
 };
 
-/// A dataset split. kLocalTest is the prefix of the test split on which local models are evaluated.
+/// A dataset split. kLocalTest is the subset of the test split on which local models are evaluated.
 enum class Split : std::uint8_t { kTrain, kTest, kLocalTest };
 
 /// Metrics summed over the samples of one part of a split. For text, each predicted token counts as
