@@ -11,7 +11,7 @@
 
 namespace consim::base {
 
-inline constexpr std::int64_t kNumericsVersion = 16;
+inline constexpr std::int64_t kNumericsVersion = 17;
 
 /// Increment this when a change only affects rounding in neural network training. A run that is
 /// resumed across such a change reports it.

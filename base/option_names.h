@@ -27,6 +27,7 @@ struct OptionName {
 
 inline constexpr OptionName kOverwriteOption{"--overwrite", "overwrite=True"};
 inline constexpr OptionName kResumeOption{"--resume", "resume=True"};
+inline constexpr OptionName kKeepOutdatedOption{"--keep-outdated", "keep_outdated=True"};
 inline constexpr OptionName kOutputOption{"--output", "output"};
 inline constexpr OptionName kOutputDirOption{"--output-dir", "output_dir"};
 

@@ -14,7 +14,7 @@ consim_add_module(run
     ending.h execute.h forecast.h memory.h options.h plan.h problems.h result_header.h script.h with_pilots.h
     timing/gossip_time.h timing/retiming.h
   INTERNAL
-    inputs/scenario_source.h inputs/stored_run.h
+    inputs/scenario_source.h inputs/shareable.h inputs/stored_run.h
     assembly/client_results.h assembly/client_rounds.h assembly/private_state.h
     assembly/overlap.h assembly/tied_names.h
     resume/numerics_text.h
@@ -22,7 +22,7 @@ consim_add_module(run
     host_clock.h row_outputs.h stored_model.h
   SOURCES
     inputs/build_version.cpp inputs/input_files.cpp inputs/phase_summary.cpp inputs/reference_run.cpp
-    inputs/scenario_source.cpp inputs/stored_run.cpp
+    inputs/scenario_source.cpp inputs/shareable.cpp inputs/stored_run.cpp
     assembly/assemble.cpp assembly/client_results.cpp assembly/client_rounds.cpp assembly/federated.cpp
     assembly/dry_run.cpp assembly/federated_notes.cpp assembly/limits.cpp assembly/machine.cpp
     assembly/membership.cpp assembly/memory_budget.cpp assembly/methods.cpp assembly/network.cpp assembly/overlap.cpp

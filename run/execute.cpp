@@ -28,6 +28,7 @@
 #include "run/row_outputs.h"
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/control_references.h"
+#include "scenarios/schema/secrets.h"
 #include "sim/learning/swarm.h"
 #include "sim/record/checkpoint_file.h"
 #include "sim/record/new_file.h"
@@ -176,7 +177,8 @@ class Run::Session final {
       record::Closing end = closing(Status::kFailed);
       const bool is_callers = dynamic_cast<const base::CallerError*>(&error) != nullptr ||
                               dynamic_cast<const base::InputError*>(&error) != nullptr;
-      end.reason = fmt::format("{}{}", is_callers ? "" : "internal error: ", error.what());
+      end.reason =
+          (is_callers ? "" : "internal error: ") + without_secrets(error.what(), run_.scenario_);
       store_notes();
       writer().close(end);
       throw;

@@ -16,6 +16,7 @@
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/control_references.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/loading/stored.h"
 #include "sim/record/checkpoint_file.h"
 #include "sim/record/new_file.h"
 #include "sim/results/file_access.h"
@@ -142,14 +143,43 @@ bool is_reused(const PlannedRun& run, RunStatus status, bool retry_failed) {
   return status == RunStatus::kComplete || fs::exists(record::checkpoint_path(run.output));
 }
 
+// Returns the first former default if a result differs in nothing else, and otherwise "".
+std::string former_default(const PlannedRun& run, const results::ResultFile& file) {
+  const std::int64_t program = file.summary.attributes.program_numerics;
+  if (run.corrections == Corrections::kNone || program >= base::kNumericsVersion) return "";
+  const Scenario stored = stored_like(run.scenario, file);
+  const std::vector<Difference> all = differences(stored, run.scenario);
+  if (all.empty() ||
+      !differences(stored, with_former_defaults(run.scenario, stored, program)).empty())
+    return "";
+  return fmt::format("the default of {} has changed from {} to {}", all[0].key, all[0].first,
+                     all[0].second);
+}
+
+// Returns the latest correction that a result lacks, or "".
+std::string lacking_correction(const PlannedRun& run, const results::ResultSummary& summary) {
+  if (summary.attributes.program_numerics >= base::kNumericsVersion) return "";
+  const std::int64_t version = later_correction(
+      run.scenario, results::read_result(run.output, results::Contents::kWithoutEvents),
+      run.corrections);
+  if (version == 0) return "";
+  return fmt::format("numerics version {} has corrected such runs (see consim list numerics)",
+                     version);
+}
+
 RunState stored_run(const PlannedRun& run, bool retry_failed) {
   if (!fs::exists(run.output)) return {};
   const results::ResultFile found = results::read_description(run.output);
   RunState state{status_of(found.summary), found.summary.reason, found.summary.totals};
   if (found.scenario != to_toml(run.scenario))
     state.differences = differences(stored_like(run.scenario, found), run.scenario);
-  if (state.differences.empty() && is_reused(run, state.status, retry_failed))
+  if (!state.differences.empty()) {
+    state.outdated = former_default(run, found);
+    if (!state.outdated.empty()) state.differences.clear();
+  } else if (is_reused(run, state.status, retry_failed)) {
     state.differences = changed_inputs(found.summary.attributes.input_files, run.scenario);
+    if (state.differences.empty()) state.outdated = lacking_correction(run, found.summary);
+  }
   if (state.differences.empty() && has_paused(run, found.summary)) {
     state.status = RunStatus::kPaused;
     state.reason.clear();
@@ -163,8 +193,11 @@ RunState stored_pilot(const PlannedRun& run) {
   const fs::path checkpoint = record::checkpoint_path(run.output);
   RunState state;
   if (fs::exists(run.output)) {
+    const results::ResultFile file = results::read_description(run.output);
+    state.starts_over = former_default(run, file);
+    if (!state.starts_over.empty()) return state;
     const bool complete = is_complete(run.scenario, *run.measures, run.output);
-    const results::ResultSummary found = results::read_summary(run.output);
+    const results::ResultSummary& found = file.summary;
     state = {status_of(found), found.reason, found.totals};
     if (state.status == RunStatus::kRunning) return state;
     if (const auto changed = changed_inputs(found.attributes.input_files, run.scenario);
@@ -172,7 +205,8 @@ RunState stored_pilot(const PlannedRun& run) {
       state.starts_over = "it has read " + changed.front().first;
       return state;
     }
-    if (complete) return state;
+    state.starts_over = lacking_correction(run, found);
+    if (complete || !state.starts_over.empty()) return state;
   }
   // A corrupt checkpoint throws here instead of being replaced.
   const auto version = record::checkpoint_version(checkpoint);
@@ -226,10 +260,13 @@ void read_states(Runs& runs, const Existing& existing) {
       run.action = Action::kSkip;
       continue;
     }
+    run.corrections = existing.corrections;
     if (run.is_pilot() || !existing.replace) {
       collect(run, [&] { run.state = stored(run, existing.retry_failed); });
       if (existing.replace_others && !run.state.differences.empty())
         run.state = {.starts_over = "its file is the result of another scenario"};
+      if (existing.replace_others && !run.state.outdated.empty())
+        run.state = RunState{.starts_over = run.state.outdated};
       run.action = action_for(run, existing.retry_failed);
     }
     if (run.will_run())
@@ -379,6 +416,8 @@ void look_again(PlannedRun& run, bool retry_failed) {
         .reason = fmt::format("its file is the result of another scenario, where {} is {}, not {}",
                               first.key, first.first, first.second)};
   }
+  if (!run.state.outdated.empty())
+    run.state = RunState{.status = RunStatus::kFailed, .reason = run.state.outdated};
   run.action = action_for(run, retry_failed && run.state.totals == before);
 }
 

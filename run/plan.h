@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "base/errors.h"
+#include "run/resume/numerics.h"
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/control_references.h"
 #include "scenarios/loading/load.h"
@@ -50,6 +51,7 @@ struct RunState {
   results::Totals totals = {};
   std::vector<scenarios::Difference> differences = {};  ///< from the stored scenario
   std::string starts_over = {};  ///< why the run starts over; empty if it can resume
+  std::string outdated = {};  ///< why this version would give another result; empty if it wouldn't
 };
 
 enum class Action : std::uint8_t {
@@ -92,7 +94,8 @@ struct PlannedRun {
   Action action = Action::kStart;
   /// Problems with files that it would read or resume from.
   std::vector<base::Problem> problems = {};
-  std::size_t code = 0;  ///< WantedRun::code
+  std::size_t code = 0;                          ///< WantedRun::code
+  Corrections corrections = Corrections::kNone;  ///< Existing::corrections
 
   bool is_pilot() const { return measures.has_value(); }
   bool will_run() const { return action != Action::kSkip && action != Action::kLeave; }
@@ -117,7 +120,9 @@ TrainedPart trained_part(const PlannedRun& run);
 struct Existing {
   bool retry_failed = false;    ///< retry runs that failed or diverged
   bool replace = false;         ///< restart the requested runs unconditionally
-  bool replace_others = false;  ///< overwrite results of other scenarios
+  bool replace_others = false;  ///< overwrite results of other scenarios, and outdated ones
+  /// The corrections that make a result outdated. With kNone, a sweep keeps former defaults too.
+  Corrections corrections = Corrections::kAll;
 };
 
 /// Plans the runs, taking existing results and checkpoints into account. Serializes the scenario

@@ -14,8 +14,11 @@
 #include "run/assembly/client_rounds.h"
 #include "run/assembly/limits.h"
 #include "run/inputs/input_files.h"
+#include "run/inputs/shareable.h"
+#include "run/inputs/stored_run.h"
 #include "run/resume/numerics.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/schema/secrets.h"
 #include "sim/cluster/client_speeds.h"
 #include "sim/cluster/network_cost.h"
 #include "sim/cluster/server_transfers.h"
@@ -171,7 +174,7 @@ record::ResultHeader basic_header(const Scenario& scenario) {
   header.attributes.host = host_name();
   header.attributes.input_files = input_fingerprints(scenario);
   header.attributes.seed = scenario.seed;
-  header.scenario = to_toml_as_spelled(scenario);
+  header.scenario = to_toml_as_spelled(without_secrets(scenario));
   header.parts.trace = scenario.output.trace;
   header.phases = 1;
   header.nodes = nodes(scenario.topology);
@@ -233,7 +236,9 @@ std::optional<record::TensorBoardLog> tensorboard_log(const Scenario& scenario,
   const std::filesystem::path place = std::filesystem::absolute(output).parent_path().filename();
   return record::TensorBoardLog(
       std::filesystem::path(*scenario.output.tensorboard) / place / output.stem(),
-      {.scenario = to_toml(scenario), .steps_done = steps_done, .result = output});
+      {.scenario = shareable_toml(scenario, directory_of(output)),
+       .steps_done = steps_done,
+       .result = output});
 }
 
 std::vector<record::RunRecorder::Phase> recorded_phases(const Assembly& parts) {

@@ -17,6 +17,7 @@
 #include "run/result_header.h"
 #include "run/resume/checkpoints.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/schema/secrets.h"
 #include "sim/record/new_file.h"
 
 namespace consim::run {
@@ -128,7 +129,8 @@ void ScriptRun::append(std::int64_t step, const Logged& logged) {
   board_->append_metrics(row);
 }
 
-void ScriptRun::note(const std::string& text) {
+void ScriptRun::note(const std::string& message) {
+  const std::string text = without_secrets(message, scenario_);
   notes_->add(text);
   std::string& notes = header_.attributes.script_notes;
   notes += (notes.empty() ? "" : "\n") + text;
@@ -172,7 +174,8 @@ void ScriptRun::close(results::Status status, const std::string& reason,
   if (has_ended(status))
     for (const std::string& text : closing_notes()) note(text);
   if (parameters > 0 && has_ended(status)) rewrite();
-  record::Closing end{.status = status, .reason = reason, .totals = totals()};
+  record::Closing end{
+      .status = status, .reason = without_secrets(reason, scenario_), .totals = totals()};
   phase_.simulated_seconds = end.totals.simulated_seconds;
   phase_.bytes_sent = replay_.engine().bytes_sent();
   end.phases = {phase_};
@@ -185,7 +188,7 @@ void ScriptRun::close(results::Status status, const std::string& reason,
   if (board_ && board_->failed()) notes_->add(kLostCurves);
   writer().add_notes(notes_->for_writer());
   const bool is_closed = writer().close(end);
-  reason_ = writer().failure().value_or(reason);
+  reason_ = writer().failure().value_or(end.reason);
   if (!is_closed) throw base::InputError({.file = options_.output.string(), .what = reason_});
   notes_->use_result(writer().path());
 }

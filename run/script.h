@@ -64,7 +64,7 @@ class ScriptRun final : public record::RowSink {
   /// Appends the custom metrics of the next evaluation. A new name rewrites the file.
   void append(std::int64_t step, const Logged& logged);
   /// Reports a caveat, and rewrites the file to store it.
-  void note(const std::string& text);
+  void note(const std::string& message);
   /// Flushes if that is due. Returns why the file can't be written, if that is so.
   std::optional<std::string> check_output();
   /// Sets the peak of a rank's device memory. `close` warns if it exceeds the device's.

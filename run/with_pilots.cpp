@@ -12,6 +12,7 @@
 #include "run/resume/checkpoints.h"
 #include "run/resume/extension.h"
 #include "scenarios/loading/control_references.h"
+#include "scenarios/schema/secrets.h"
 #include "sim/record/new_file.h"
 #include "sim/results/file_access.h"
 #include "sim/results/reader.h"
@@ -112,8 +113,9 @@ std::optional<RunSummary> check_before_pilots(const Scenario& scenario, const Ru
   throw base::InputError(branch_problems(from, scenario));
 }
 
-Outcome execute_with_pilots(const Scenario& scenario, RunOptions options,
-                            const Executor& executor) {
+Outcome execute_with_pilots(const Scenario& given, RunOptions options, const Executor& executor) {
+  const Scenario scenario = as_single_run(given);
+  require_secrets(scenario);
   const std::vector<Pilot> pilots = scenarios::pilots(scenario, options.output);
   if (pilots.empty()) return {.summary = executor.execute(scenario, options)};
   std::optional<Task> task;
@@ -121,7 +123,8 @@ Outcome execute_with_pilots(const Scenario& scenario, RunOptions options,
   if (auto ended = check_before_pilots(scenario, options, std::move(task)))
     return ended_before(*ended, pilots);
   const std::vector<PlannedRun> runs =
-      plan({{scenario, options.output}}, {.retry_failed = true, .replace = !options.resume});
+      plan({{scenario, options.output}},
+           {.retry_failed = true, .replace = !options.resume, .corrections = Corrections::kNone});
   const std::shared_ptr<NoteSink> notes = sink_of(options);  // the runs have notes in common
   options.note = [notes](const std::string& note) { notes->mention(note); };
   Outcome outcome;

@@ -42,7 +42,8 @@ struct Executor {
   std::function<Task()> task = {};
 };
 
-Outcome execute_with_pilots(const scenarios::Scenario& scenario, RunOptions options,
+/// Executes as_single_run(given), after its pilots.
+Outcome execute_with_pilots(const scenarios::Scenario& given, RunOptions options,
                             const Executor& executor);
 
 }  // namespace consim::run

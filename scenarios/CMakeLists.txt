@@ -7,14 +7,14 @@ consim_add_module(scenarios
     loading/control_references.h loading/examples.h loading/key_docs.h loading/load.h loading/sweep.h
   INTERNAL
     loading/stored.h
-    schema/contradictions.h schema/scenario_schema.h schema/sweep_schema.h
+    schema/contradictions.h schema/scenario_schema.h schema/secrets.h schema/sweep_schema.h
   SOURCES
     config/former_values.cpp config/halving.cpp config/lock_step_obstacle.cpp config/given_keys.cpp
     config/scenario.cpp
     loading/control_references.cpp loading/examples.cpp loading/key_docs.cpp loading/load.cpp loading/stored.cpp
     loading/point_problems.cpp loading/sweep.cpp
     schema/cluster_contradictions.cpp schema/contradictions.cpp schema/params_schema.cpp schema/scenario_schema.cpp
-    schema/script_schema.cpp schema/sweep_schema.cpp schema/training_schema.cpp
+    schema/script_schema.cpp schema/secrets.cpp schema/sweep_schema.cpp schema/training_schema.cpp
     "${examples}"
   PUBLIC consim::algorithms consim::base consim::cluster consim::description consim::models consim::topologies)
 consim_use_profile(consim_scenarios front_end)

@@ -19,6 +19,7 @@
 
 #include "apps/program.h"
 #include "base/errors.h"
+#include "base/joined.h"
 
 extern char** environ;
 
@@ -94,6 +95,8 @@ void ProgressLines::report_to_parent() {
 namespace {
 
 constexpr std::size_t kMaxErrorTextBytes = 4096;
+// Other users can read the arguments of a process, but not its environment.
+constexpr const char* kSecretsVariable = "CONSIM_SECRETS_OF_RUN";
 
 [[noreturn]] void refuse(const char* what, int error) {
   throw base::InputError(
@@ -231,12 +234,22 @@ pid_t fork_run(const Launch& launch, int output, int errors) {
 
 }  // namespace
 
+std::vector<std::string> take_secrets() {
+  const char* text = std::getenv(kSecretsVariable);
+  std::istringstream lines(text == nullptr ? "" : text);
+  unsetenv(kSecretsVariable);
+  std::vector<std::string> secrets;
+  for (std::string line; std::getline(lines, line);) secrets.push_back(line);
+  return secrets;
+}
+
 Child::Child(const Launch& launch) : threads_(launch.threads) {
   const Pipe output, errors;
   fcntl(output.write, F_SETFL, O_NONBLOCK);
   // Idle OpenBLAS threads busy-wait. With the default timeout that is 30 % of a short run's CPU
   // time.
   setenv("OPENBLAS_THREAD_TIMEOUT", "4", 0);
+  setenv(kSecretsVariable, base::joined(launch.secrets, "\n").c_str(), 1);
   pid_ = fork_run(launch, output.write, errors.write);
   const int error = pid_ > 0 ? 0 : spawn_run(launch, output.write, errors.write, pid_);
   close(output.write);

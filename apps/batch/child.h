@@ -83,7 +83,11 @@ struct Launch {
   std::filesystem::path branch_from = {};     ///< another run's output; empty: none
   int held_open = -1;                         ///< descriptor that the child holds until it exits
   bool needs_pytorch = false;
+  std::vector<std::string> secrets = {};  ///< overrides that the scenario's file must not have
 };
+
+/// Returns Launch::secrets in the child, and removes them from its environment.
+std::vector<std::string> take_secrets();
 
 class Child {
  public:

@@ -64,6 +64,12 @@ void add_job_options(CLI::App& app, JobOptions& options) {
       ->check(CLI::Range(1, 1024));
   add_device_option(app, options.device);
   app.add_flag("--retry-failed", options.retry_failed, "run failed and diverged points again");
+  app.add_flag(
+      "--overwrite", options.overwrite,
+      "repeat runs whose results are outdated, or come from other settings or input files");
+  app.add_flag(
+      "--keep-outdated", options.keep_outdated,
+      "reuse and resume runs although a later version has corrected their numerics or defaults");
 }
 
 void NotePrinter::of_run(const std::string& name, const std::string& note) {

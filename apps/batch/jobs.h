@@ -22,10 +22,16 @@ namespace consim::apps {
 struct JobOptions {
   int jobs = 0;  ///< 0: one per GPU, or else per core
   std::string device = "auto";
-  bool retry_failed = false;
+  bool retry_failed = false, overwrite = false, keep_outdated = false;
+
+  run::Existing existing() const {
+    return {.retry_failed = retry_failed,
+            .replace_others = overwrite,
+            .corrections = keep_outdated ? run::Corrections::kNone : run::Corrections::kAll};
+  }
 };
 
-/// Adds --jobs, --device and --retry-failed.
+/// Adds --jobs, --device, and the options for existing results.
 void add_job_options(CLI::App& app, JobOptions& options);
 
 /// Prints each note once, although many runs have it and planning may have found it first.

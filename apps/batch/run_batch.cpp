@@ -24,6 +24,7 @@
 #include "base/errors.h"
 #include "base/stop_request.h"
 #include "run/batch/gpu_assignment.h"
+#include "scenarios/schema/secrets.h"
 
 namespace consim::apps {
 namespace {
@@ -205,7 +206,8 @@ class Processes {
                .keep_phases = run.keep_phases,
                .branch_from = schedule_.trunk_of(i),
                .held_open = schedule_.claim_of(i),
-               .needs_pytorch = run.scenario.script || (has_model && needs_learner(run.scenario))});
+               .needs_pytorch = run.scenario.script || (has_model && needs_learner(run.scenario)),
+               .secrets = overrides_with_secrets(run.scenario)});
     running_.push_back({i, std::move(child)});
   }
 

@@ -15,7 +15,7 @@ void show_note(const Stage& stage, const std::string& note, NotePrinter& notes) 
 
 run::TunedBatch plan_stage(const Stage& stage, const JobOptions& work, NotePrinter& notes) try {
   run::BatchRequest request{.sweep = stage.sweep};
-  request.existing.retry_failed = work.retry_failed;
+  request.existing = work.existing();
   request.note = [&](const std::string& note) { show_note(stage, note, notes); };
   return plan_tuned(run::load_points(stage.sweep), std::move(request));
 } catch (const base::InputError& error) {

@@ -98,7 +98,7 @@ TunedBatch make_plan(const BatchCommandOptions& options) {
   std::vector<scenarios::SweepPoint> sweep = run::load_points(options.request(), &notes);
   if (own_rank().number == 0) print_notes(notes);
   run::BatchRequest request{.sweep = options.request()};
-  request.existing.retry_failed = options.work.retry_failed;
+  request.existing = options.work.existing();
   if (own_rank().number == 0)
     request.note = std::bind_front(&NotePrinter::of_plan, options.notes.get());
   return plan_tuned(std::move(sweep), std::move(request));

@@ -94,7 +94,7 @@ std::vector<Kind> kinds_of(const EstimateOptions& options) {
   std::vector<Kind> kinds;
   for (const std::string& file : options.files) {
     if (scenarios::file_kind(file) != scenarios::FileKind::kSweep) {
-      scenarios::Scenario scenario = load_any(file, options.overrides);
+      scenarios::Scenario scenario = as_single_run(load_any(file, options.overrides));
       if (!options.only.empty())
         reject_option("--only", file + " is not a sweep", "expected only sweep files");
       kinds.push_back({scenario.name, scenario});

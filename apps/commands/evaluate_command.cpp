@@ -44,7 +44,7 @@ Command evaluate_command(CLI::App& program) {
   run::EvaluationOptions& evaluation = options->evaluation;
   CLI::App* app = program.add_subcommand(
       "evaluate", "Measure the loss, accuracy and sharpness of a result's averaged model");
-  app->add_option("result", options->result, "result file of a run with output.models")->required();
+  app->add_option("result", options->result, "result file with a trained model")->required();
   app->add_flag("--sharpness", evaluation.sharpness,
                 "also measure the largest eigenvalue and the trace of the Hessian");
   app->add_flag("--recompute-batch-norm", evaluation.recompute_batch_norm,

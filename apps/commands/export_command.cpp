@@ -57,10 +57,9 @@ Command export_command(CLI::App& program) {
                   "output file with the curves of all results in one table, for xarray or h5py");
   app->add_option("--tensorboard", options->tensorboard,
                   "output folder for TensorBoard event files, which other tools can also import");
-  app->add_option(
-      "--model", options->model,
-      "output file for the trained model of a run with output.models: NAME.npz for arrays, "
-      "NAME.pt for TorchScript");
+  app->add_option("--model", options->model,
+                  "output file for the trained model: NAME.npz for arrays, "
+                  "NAME.pt for TorchScript");
   app->add_option("--node", options->node,
                   "export this node's model instead of the averaged model");
   app->add_flag("--overwrite", options->overwrite, "replace existing files");
@@ -69,7 +68,7 @@ Command export_command(CLI::App& program) {
       "  consim export results/ --tensorboard boards\n"
       "  consim export results/ --hdf5 all.h5\n"
       "  consim export ring.h5 --csv tables\n"
-      "  consim run quickstart --set output.models=averaged -o trained.h5\n"
+      "  consim run quickstart -o trained.h5\n"
       "  consim export trained.h5 --model trained.npz");
   return {app, [options] { return print_exports(*options); }};
 }

@@ -184,7 +184,7 @@ scenarios::Scenario scenario_to_run(const RunCommandOptions& options) {
   if (options.batch_parent == 0)
     return load_runnable(options.scenario, options.overrides, options.output, options.quiet);
   return scenarios::parse_scenario(base::read_text_file(options.scenario, kMaxGeneratedBytes),
-                                   {.file = options.scenario}, options.overrides);
+                                   {.file = options.scenario}, take_secrets());
 }
 
 std::string logged_lines(const scenarios::Scenario& scenario, const run::RunSummary& summary) {

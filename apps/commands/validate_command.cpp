@@ -43,7 +43,7 @@ Command validate_command(CLI::App& program) {
       throw base::InputError(
           located_in_scenario(found.problems, options->scenario, options->overrides));
     if (options->print)
-      print_text(scenarios::to_toml(scenario));
+      print_text(to_toml(as_single_run(scenario)));
     else
       print_line(options->scenario + ": valid");
     print_notes(found.notes);

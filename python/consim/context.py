@@ -125,6 +125,10 @@ class Params(Mapping[str, Any]):
     def __getitem__(self, name: str) -> Any:
         if name not in self._values:
             raise KeyError(f"params has no {name!r}; it has {', '.join(self._values) or 'no entries'}")
+        if self._values[name] == "<secret>":  # as in scenarios/schema/secrets.h
+            raise _engine.InputError(
+                f"params.{name}: has a secret, which consim doesn't store; pass it again, in params= or in your code"
+            )
         self.unread.discard(name)
         return copy.deepcopy(self._values[name])
 

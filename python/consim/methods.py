@@ -200,13 +200,14 @@ def _code_of(
 
 def _execute(given: Mapping[str, Any], codes: Mapping[str, Any], warn: sweeps.Warner, method: str, *sweep: Any) -> None:
     """Executes a sweep of the trials of one method."""
-    is_built_in, is_timing, arms, file, text, base_text = sweep
+    is_built_in, is_timing, is_retimed, arms, file, text, base_text = sweep
     code = dict.fromkeys(arms, {} if is_built_in else codes.get(method.partition(",")[0], {}))
     stage = {**given, "output_dir": pathlib.Path(file).parent, "set": None, "params": None, "arm_code": code}
     heard = sweeps.Warner(lambda _: True) if is_timing else warn
+    source = {"file": file, "text": text, "base_text": base_text, "is_retimed": is_retimed}
     try:
         with signals.deferred():
-            done = sweeps.execute(stage, {"file": file, "text": text, "base_text": base_text}, heard)
+            done = sweeps.execute(stage, source, heard)
     except _engine.InputError as error:
         generated = re.escape(file.removesuffix("s.toml")) + r"s?\.toml(:\d+){0,2}: "
         raise _engine.InputError(re.sub(generated, f"{method}: ", str(error))) from None

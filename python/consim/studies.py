@@ -174,7 +174,8 @@ def study(
         warn(note)
     stages: list[sweeps.Sweep] = []
     while not stages or planned.advance():
-        source = {"file": planned.sweep_file, "text": planned.sweep_text, "base_text": planned.base_text}
+        source: dict[str, Any] = {"file": planned.sweep_file, "text": planned.sweep_text, "base_text": planned.base_text}
+        source["is_retimed"] = True
         stage = {**given, "output_dir": planned.folder, "set": None, "params": None}  # the base has these keys
         with signals.deferred():
             stages.append(sweeps.execute(stage, source, warn, planned))

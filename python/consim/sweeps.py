@@ -125,6 +125,7 @@ def sweep(
     executor: Executor | None = None,
     retry_failed: bool = False,
     overwrite: bool = False,
+    keep_outdated: bool = False,
     program: Callable[..., Any] | None = None,
     model: nn.Module | Callable[..., nn.Module] | None = None,
     loss: Callable[..., Tensor] | None = None,
@@ -166,7 +167,9 @@ def sweep(
         executor: Runs the points, through its `submit` method: an executor of `concurrent.futures`, submitit or a
             similar library (docs/executors.md). By default, this process runs them one after another.
         retry_failed: Also repeat runs that failed or diverged.
-        overwrite: Replace results in the folder that come from other settings or other input files.
+        overwrite: Replace results in the folder that are outdated, or come from other settings or other input files.
+        keep_outdated: Reuse and resume runs although a later version of consim has corrected their numerics or their
+            defaults. New runs then get the same defaults.
         program: A `torch.distributed` function that each run launches, as with `consim.launch`. It gets the keys
             `script.options.NAME` as keyword arguments, and reports results with `consim.log`.
         model: A custom model, as for `consim.run`. Pass a function that returns it, so that each seed has its own
@@ -198,8 +201,8 @@ def sweep(
         The results, the failures and the tuned values.
 
     Raises:
-        InputError: The sweep is invalid, the folder has results of other settings, all trials of a group diverged, or
-            an object can't be sent to the executor's workers.
+        InputError: The sweep is invalid, the folder has outdated results or those of other settings, all trials of a
+            group diverged, or an object can't be sent to the executor's workers.
 
     Example:
         >>> tune = {"axes": {"optimizer.learning_rate": [0.01, 0.1, 1.0]}, "seeds": [101], "lowest": "train_loss"}
@@ -344,6 +347,7 @@ def execute(
     model, retry_failed = work.model, arguments["retry_failed"]
     warn_once = warn_once or Warner()
     how: dict[str, Any] = {"set": _changes(set or {}, model), "retry_failed": retry_failed, "overwrite": overwrite}
+    how["keep_outdated"] = arguments["keep_outdated"]
     program_notes: list[str] = []
     if work.program is not None:
         how["set"]["script.function"], program_notes = _program_name(work)

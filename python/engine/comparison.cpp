@@ -81,8 +81,8 @@ std::pair<std::string, std::string> compare(GivenMethods given, const Comparison
   const run::ComparisonDesign design = design_comparison(std::move(given), options);
   const run::ComparisonReport report =
       compare_methods(design, folder, [&](const run::TrialSweep& next) {
-        execute(next.method, next.is_built_in, next.is_timing, next.arms, next.sweep.file.string(),
-                *next.sweep.text, *next.sweep.base_text);
+        execute(next.method, next.is_built_in, next.is_timing, next.sweep.is_retimed, next.arms,
+                next.sweep.file.string(), *next.sweep.text, *next.sweep.base_text);
       });
   return {report.text, report.json};
 } catch (const base::InputError& error) {

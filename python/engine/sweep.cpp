@@ -281,7 +281,8 @@ void bind_sweep(nb::module_& module) {
           [](Sweep* place, const std::string& file, std::optional<std::string> text,
              std::optional<std::string> base_text, const std::string& folder, const nb::dict& set,
              const nb::dict& params, nb::object parts_of, bool has_model, bool retry_failed,
-             bool overwrite, const run::Study* study, const Codes& codes, bool arms_last) {
+             bool overwrite, const run::Study* study, const Codes& codes, bool arms_last,
+             bool keep_outdated, bool is_retimed) {
             scenarios::SweepRequest sweep{.file = file, .directory = folder};
             sweep.overrides = settings_of(set);
             sweep.complete_base = [has_model, own = settings_of(params)](const auto& base) {
@@ -293,14 +294,19 @@ void bind_sweep(nb::module_& module) {
             sweep.complete_point = missing_kind;
             sweep.completes_arm = [codes](const auto& arm) { return code_of(codes, arm).second; };
             sweep.arms_last = arms_last;
+            sweep.is_retimed = is_retimed;
             sweep.text = std::move(text);
             sweep.base_text = std::move(base_text);
-            new (place) Sweep(std::move(sweep), std::move(parts_of), codes,
-                              {.retry_failed = retry_failed, .replace_others = overwrite}, study);
+            new (place) Sweep(
+                std::move(sweep), std::move(parts_of), codes,
+                {.retry_failed = retry_failed,
+                 .replace_others = overwrite,
+                 .corrections = keep_outdated ? run::Corrections::kNone : run::Corrections::kAll},
+                study);
           },
           "file"_a, "text"_a.none(), "base_text"_a.none(), "folder"_a, "set"_a, "params"_a,
           "parts_of"_a.none(), "has_model"_a, "retry_failed"_a, "overwrite"_a, "study"_a.none(),
-          "codes"_a, "arms_last"_a = false)
+          "codes"_a, "arms_last"_a = false, "keep_outdated"_a = false, "is_retimed"_a = false)
       .def_prop_ro("is_tuning", &Sweep::is_tuning)
       .def("notes", &Sweep::notes)
       .def("begin_stage", &Sweep::begin_stage)

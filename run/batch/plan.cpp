@@ -18,7 +18,9 @@
 #include "run/problems.h"
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/loading/stored.h"
 #include "scenarios/loading/sweep.h"
+#include "scenarios/schema/secrets.h"
 
 namespace consim::run {
 namespace {
@@ -52,6 +54,47 @@ void reject_foreign_results(const std::vector<PlannedRun>& runs, const std::stri
     }
   }
   if (!problems.empty()) throw base::InputError(std::move(problems));
+}
+
+// Reports one problem for each cause, however many results have it.
+void reject_outdated_results(const std::vector<PlannedRun>& runs) {
+  std::map<std::string, std::vector<std::filesystem::path>> by_cause;
+  for (const PlannedRun& run : runs)
+    if (!run.state.outdated.empty()) by_cause[run.state.outdated].push_back(run.output);
+  base::AllProblems problems;
+  for (const auto& [cause, files] : by_cause)
+    problems.add(
+        {.file = files.front().parent_path().string(),
+         .what = fmt::format(
+             "{}{} outdated, since {}", files.front().filename().string(),
+             files.size() == 1 ? " is" : fmt::format(" and {} more are", files.size() - 1), cause),
+         .allowed = fmt::format("{} repeats outdated runs, and {} keeps them",
+                                base::spelled(base::kOverwriteOption),
+                                base::spelled(base::kKeepOutdatedOption))});
+  problems.throw_if_any();
+}
+
+// Gives each point the defaults of its oldest result with any seed, or else of the sweep's oldest
+// result, so that further points belong to the same experiment.
+void keep_former_defaults(std::vector<scenarios::SweepPoint>& points) {
+  using Stored = std::pair<std::int64_t, scenarios::Scenario>;  // with its numerics version
+  std::map<std::optional<std::string>, Stored> oldest;          // by name without the seed
+  base::AllProblems ignored;  // planning reports an unreadable result
+  for (const scenarios::SweepPoint& point : points)
+    ignored.of([&] {
+      const results::ResultFile file = results::read_description(*point.scenario.output.path);
+      const Stored own{file.summary.attributes.program_numerics, stored_like(point.scenario, file)};
+      for (const auto& name :
+           {std::optional(point.name_without_seed), std::optional<std::string>()})
+        if (Stored& known = oldest.try_emplace(name, own).first->second; own.first < known.first)
+          known = own;
+    });
+  if (oldest.empty()) return;
+  for (scenarios::SweepPoint& point : points) {
+    const auto found = oldest.find(point.name_without_seed);
+    const auto& [version, stored] = (found != oldest.end() ? found : oldest.begin())->second;
+    point.scenario = with_former_defaults(point.scenario, stored, version);
+  }
 }
 
 // Returns a text of everything that the gossip checks depend on.
@@ -149,6 +192,7 @@ std::vector<double> saved_fractions(const Batch& batch) {
 
 Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing) {
   keep_former_names(points);
+  if (existing.corrections == Corrections::kNone) keep_former_defaults(points);
   std::vector<WantedRun> wanted;
   for (const scenarios::SweepPoint& point : points)
     wanted.push_back({point.scenario, *point.scenario.output.path, point.until, point.code});
@@ -166,9 +210,15 @@ Batch plan_batch(std::vector<scenarios::SweepPoint> points, const Existing& exis
 
 void require_fit(const Batch& batch, const std::string& remedy) {
   scenarios::PointProblems problems("");
-  for (const PlannedRun& run : batch.runs) add_located(problems, batch.point_of(run), run.problems);
+  for (const PlannedRun& run : batch.runs) {
+    base::AllProblems missing;
+    if (run.will_run()) missing.of([&] { require_secrets(run.scenario); });
+    add_located(problems, batch.point_of(run), missing.all());
+    add_located(problems, batch.point_of(run), run.problems);
+  }
   base::AllProblems all;
   all.of([&] { reject_foreign_results(batch.runs, remedy); });
+  all.of([&] { reject_outdated_results(batch.runs); });
   all.of([&] { problems.throw_if_any(batch.points.size()); });
   all.throw_if_any();
 }

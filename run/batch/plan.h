@@ -38,7 +38,8 @@ struct Batch {
 Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing);
 
 /// Plans the points. Throws one InputError that covers results of other scenarios (with the
-/// differing keys), files that aren't results, and incompatible references and pilots.
+/// differing keys), outdated results, files that aren't results, and incompatible references and
+/// pilots.
 Batch plan_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing);
 
 /// Runs the checks of plan_batch(). `remedy` says what to do about results of other scenarios.

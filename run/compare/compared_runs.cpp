@@ -24,6 +24,7 @@
 #include "run/resume/numerics.h"
 #include "scenarios/loading/control_references.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/schema/secrets.h"
 #include "sim/results/schema.h"
 
 namespace consim::run {
@@ -448,7 +449,11 @@ std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, co
   for (const base::Problem& problem : left_out) note("left out: " + to_string(problem));
   note_skipped(std::move(files), given, note);
   CommonPaths paths(runs);
-  for (ComparedRun& run : runs) run.scenario = paths.scenario_of(run.file);
+  for (ComparedRun& run : runs) {
+    run.scenario = paths.scenario_of(run.file);
+    // Earlier versions named the runs of a sweep also after secrets.
+    run.scenario.name = without_secrets(run.scenario.name, run.scenario);
+  }
   paths.note_versions(note);
   if (std::ranges::any_of(runs, is_shared_training))
     note(

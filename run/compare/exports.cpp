@@ -18,6 +18,7 @@
 #include "models/files/npy_file.h"
 #include "models/module_file.h"
 #include "run/compare/grouping.h"
+#include "run/inputs/shareable.h"
 #include "run/inputs/stored_run.h"
 #include "scenarios/loading/load.h"
 #include "sim/record/joint_file.h"
@@ -185,6 +186,7 @@ void export_hdf5(const ExportRequest& request, const Notify& note, Exported& don
     record::JointKey& added = joint.keys.emplace_back(key);
     for (const ComparedRun& run : runs)
       added.values.push_back(former.respelled(key, scenarios::value_of(run.scenario, key)));
+    added.values = with_short_paths(std::move(added.values));
   }
   record::JointKey& calculations = joint.keys.emplace_back("numerics_version");
   for (ComparedRun& run : runs) {
@@ -211,8 +213,9 @@ void require_no_log(const fs::path& folder, bool overwrite) {
 
 void export_tensorboard(const ExportRequest& request, const Notify& note, Exported& done) {
   export_each(request.tensorboard, request.results, note, [&](const ExportTarget& target) {
-    const results::ResultFile file =
+    results::ResultFile file =
         results::read_result(target.result, results::Contents::kWithoutEvents);
+    make_shareable(file);
     make_export_folder(target.folder);
     require_no_log(target.folder, request.overwrite);
     record::TensorBoardLog log(target.folder, {.scenario = file.scenario});

@@ -11,6 +11,7 @@
 #include "base/joined.h"
 #include "base/option_names.h"
 #include "run/compare/continued_runs.h"
+#include "run/inputs/shareable.h"
 #include "scenarios/loading/key_docs.h"
 #include "scenarios/loading/load.h"
 
@@ -102,7 +103,7 @@ std::vector<std::string> headings_of(const std::vector<ComparedRun>& runs, const
   for (const ComparedRun& run : runs)
     headings.push_back(is_fact ? analysis::fact_label(run.file, key).value_or(scenarios::kNotGiven)
                                : joined_heading(run, key, former));
-  return headings;
+  return with_short_paths(std::move(headings));
 }
 
 std::vector<std::string> axis_values(const std::vector<ComparedRun>& runs, const std::string& key) {

@@ -81,6 +81,9 @@ Scenario stored_like(const Scenario& current, const results::ResultFile& file) {
   Scenario scenario =
       stored_scenario(file.scenario, file.summary.path.string(), {locate, libraries_in(current)});
   read_profile_files(scenario);
+  // A single run and a sweep have different defaults, but can continue each other's runs.
+  if (!current.given.contains("output.models") && scenario.output.models != StoredModels::kAll)
+    scenario.output.models = current.output.models;
   adopt_later_defaults(scenario.cluster.network, current.cluster.network, file.scenario);
   return scenario;
 }

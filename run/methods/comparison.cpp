@@ -18,6 +18,7 @@
 #include "run/batch/shared_folder.h"
 #include "run/compare/answer_files.h"
 #include "run/methods/search.h"
+#include "scenarios/schema/secrets.h"
 
 namespace consim::run {
 namespace {
@@ -365,7 +366,8 @@ ComparisonReport compare_methods(const ComparisonDesign& design, const fs::path&
     replace_file(folder / file.name, std::string(file.mark) + text);
   };
   write(kScenarioFile, as_lines(writer.summary(), "# ") +
-                           short_toml(trials.scenario_of(best.method, *best.measured)));
+                           short_toml(without_secrets(
+                               as_single_run(trials.scenario_of(best.method, *best.measured)))));
   write(kLatexFile, writer.latex());
   write(kChartFile, draw(writer.figure()));
   replace_file(folder / kJsonFile.name, writer.json());

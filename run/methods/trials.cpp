@@ -222,6 +222,7 @@ std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpos
       folder_ / (is_shared ? "trainings"
                            : "cluster-" + short_hash(scenarios::value_of(design_.base, "cluster")));
   TrialSweep next{{.file = directory / "trials.toml", .directory = directory}, method.name, {}};
+  next.sweep.is_retimed = is_shared;
   next.is_built_in = method.is_built_in;
   next.is_timing = purpose == Purpose::kTiming;
   std::vector<description::Table> documents;

@@ -21,6 +21,7 @@
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/control_references.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/schema/secrets.h"
 #include "sim/cluster/client_speeds.h"
 #include "sim/record/checkpoint_file.h"
 #include "sim/results/reader.h"
@@ -207,7 +208,7 @@ record::CheckpointTexts checkpoint_texts(const Scenario& scenario, const Assembl
           {"numerics", numerics(parts)},
           {"numerics_version", std::to_string(programs.numerics_version)},
           {"continued_by", programs.continued_by},
-          {"scenario", to_toml(scenario)},
+          {"scenario", to_toml(without_secrets(scenario))},
           {"files", files_fingerprint(parts, phases, learner_fingerprint(parts))},
           {"learner", learner_fingerprint(parts)},
           {"layout", layout_fingerprint(parts)},

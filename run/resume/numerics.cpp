@@ -6,9 +6,11 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <cmath>
 #include <map>
 #include <set>
 
+#include "base/errors.h"
 #include "base/joined.h"
 #include "run/assembly/methods.h"
 #include "run/resume/numerics_text.h"
@@ -48,8 +50,10 @@ bool has_owned_state(const Scenario& scenario, const Assembly& parts) {
 bool augments_statistics(const Scenario& scenario, const Assembly& parts) {
   const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
   const sim::Learner* learner = parts.machine.learner.get();
-  return workload != nullptr && learner != nullptr && !scenario.run.timing_only &&
-         learner->statistics_parts() > 0 && learner->inputs().shape.size() == 3 &&
+  return workload != nullptr && !scenario.run.timing_only &&
+         (learner != nullptr
+              ? learner->statistics_parts() > 0 && learner->inputs().shape.size() == 3
+              : recomputes_statistics(scenario)) &&
          (workload->augment || std::holds_alternative<models::GivenData>(workload->dataset));
 }
 
@@ -84,7 +88,8 @@ bool has_moved_hooks(const Scenario& scenario, const Assembly& parts) {
     return sim::is_users_own(phase.algorithm.rule) ? rule->variables().size() > 0 : !sends_model;
   };
   const sim::Learner* learner = parts.machine.learner.get();
-  return learner != nullptr && learner->layout().has_round_hooks && !scenario.run.timing_only &&
+  return trains_custom_model(scenario, parts) &&
+         (learner == nullptr || learner->layout().has_round_hooks) &&
          std::ranges::any_of(parts.phases, is_moved);
 }
 
@@ -179,13 +184,27 @@ bool any_phase_follows_closer(const Scenario& scenario, const Assembly& parts) {
   return false;
 }
 
+// Whether version 17 may have changed what the run trains or measures.
+bool has_corrected_training(const Scenario&, const Assembly&) { return false; }
+
+// Whether version 17 may have changed the run's simulated times or traffic.
+bool has_corrected_costs(const Scenario&, const Assembly&) { return false; }
+
+bool no_run(const Scenario&, const Assembly&) { return false; }
+
+// The predicates say whether the change may have affected a run. later_correction() calls them
+// without a learner, in which case they must assume that it has what the change concerns.
 struct Change {
-  std::int64_t version;                               ///< first numerics version with this change
-  std::string_view what;                              ///< description of the change
-  bool (*affects)(const Scenario&, const Assembly&);  ///< whether it may have changed this run
+  using Predicate = bool (*)(const Scenario&, const Assembly&);
+  std::int64_t version;      ///< first numerics version with this change
+  std::string_view what;     ///< description of the change
+  Predicate training;        ///< for losses, metrics and models
+  Predicate times = no_run;  ///< for simulated times and traffic alone
 };
+// The last version that changed the results of launched scripts, which have no Assembly.
+constexpr std::int64_t kLastChangeOfScripts = 16;
 constexpr std::array kChanges = {
-    Change{2, "steps and messages take different simulated times",
+    Change{2, "steps and messages take different simulated times", no_run,
            [](const Scenario&, const Assembly&) { return true; }},
     Change{3,
            "some algorithms follow their publications more closely, and keep their state across "
@@ -204,17 +223,17 @@ constexpr std::array kChanges = {
     Change{9,
            "launched scripts find the scenario's GPU on every host, and their consensus distance "
            "covers the parameters that training reads",
-           [](const Scenario&, const Assembly&) { return false; }},  // scripts have no Assembly
+           no_run},
     Change{10, "modeled compute times and the times of NCCL's collectives are more accurate",
-           has_refined_times},
+           no_run, has_refined_times},
     Change{11, "the fastest all-reduce may be the pipelined ring, or hierarchical across regions",
-           uses_fastest_all_reduce},
+           no_run, uses_fastest_all_reduce},
     Change{12, "batch-norm statistics are recomputed on augmented images", augments_statistics},
     Change{13,
            "collectives retransmit lost messages, the fastest all-reduce may be NCCL's or the "
            "butterfly, a script's collectives follow its backend, and four GPUs have measured "
            "efficiencies",
-           has_measured_costs},
+           no_run, has_measured_costs},
     Change{14,
            "declarations and PyTorch's categories decide which state of a custom model is averaged "
            "or follows its client",
@@ -222,14 +241,16 @@ constexpr std::array kChanges = {
     Change{15,
            "in launched scripts, PyTorch's own code finds the simulated GPUs, and compiled code is "
            "fused",
-           [](const Scenario&, const Assembly&) { return false; }},
+           no_run},
     Change{16,
            "synchronous messages wait for their receivers, sends pay the costs of their library, "
            "overhead applies to each message, matrix products overlap their memory time, and a "
            "model's on_round_end runs between the update and the message",
-           [](const Scenario& scenario, const Assembly& parts) {
-             return has_corrected_clock(scenario, parts) || has_moved_hooks(scenario, parts);
-           }},
+           has_moved_hooks, has_corrected_clock},
+    Change{17,
+           "a run's last step ends its round, limits on samples take a random subset, stragglers "
+           "select clients, and bytes count when they leave",
+           has_corrected_training, has_corrected_costs},
 };
 static_assert(kChanges.back().version == base::kNumericsVersion, "each version needs a row");
 
@@ -256,6 +277,20 @@ std::set<std::int64_t> versions_of(const results::RootAttributes& attributes) {
   return versions;
 }
 
+// Assembles a stored run without its learner, and with arbitrary step times.
+Assembly outline_of(Scenario scenario, const results::ResultFile& file) {
+  Machine machine{.steps_per_epoch = steps_per_epoch(scenario).value_or(1)};
+  if (!file.steps.empty() && file.steps.back().epoch > 0)
+    machine.steps_per_epoch = std::max<std::int64_t>(
+        1, std::llround(static_cast<double>(file.steps.back().step) / file.steps.back().epoch));
+  if (std::ssize(file.cluster.client_batches) == clients(scenario))
+    machine.client_batches = file.cluster.client_batches;
+  scenario.run.timing_only = true;
+  scenario.cluster.step_time = StepTimeConfig{{std::chrono::seconds{1}}};
+  machine.cluster = make_cluster(scenario, {}, {file.work.message_bytes});
+  return assemble_on(scenario, std::move(machine));
+}
+
 }  // namespace
 
 NumericsText::NumericsText(std::string_view text)
@@ -275,9 +310,26 @@ std::map<std::int64_t, std::string_view> numerics_changes() {
 
 std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::int64_t program) {
   for (std::size_t i = kChanges.size(); i-- > 0;)
-    if (kChanges[i].version <= program && kChanges[i].affects(scenario, parts))
+    if (kChanges[i].version <= program &&
+        (kChanges[i].training(scenario, parts) || kChanges[i].times(scenario, parts)))
       return kChanges[i].version;
   return program;
+}
+
+std::int64_t later_correction(const Scenario& scenario, const results::ResultFile& file,
+                              Corrections which) try {
+  const std::int64_t program = file.summary.attributes.program_numerics;
+  if (which == Corrections::kNone || program >= base::kNumericsVersion) return 0;
+  if (scenario.script) return program < kLastChangeOfScripts ? kLastChangeOfScripts : 0;
+  const Assembly parts = outline_of(scenario, file);
+  std::int64_t latest = 0;
+  for (const Change& change : kChanges)
+    if (change.version > program && (change.training(scenario, parts) ||
+                                     (which == Corrections::kAll && change.times(scenario, parts))))
+      latest = change.version;
+  return latest;
+} catch (const base::InputError&) {
+  return base::kNumericsVersion;  // a run that can't be examined may be affected
 }
 
 // The text may contain a second version, for the library that computes gradients.

@@ -24,6 +24,17 @@ namespace consim::run {
 std::int64_t calculations(const scenarios::Scenario& scenario, const Assembly& parts,
                           std::int64_t program = base::kNumericsVersion);
 
+/// The corrections that make a stored run outdated.
+enum class Corrections : std::uint8_t {
+  kNone,
+  kOfTraining,  ///< not those of simulated times alone
+  kAll,
+};
+/// Returns the latest numerics version that may have changed this kind of run since the result
+/// `file` began, or 0 if there is none. Reads no data and builds no model.
+std::int64_t later_correction(const scenarios::Scenario& scenario, const results::ResultFile& file,
+                              Corrections which);
+
 /// Returns the numerics text of this build, including the library that computes gradients.
 std::string numerics(const Assembly& parts);
 

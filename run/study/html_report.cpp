@@ -15,6 +15,7 @@
 #include "base/option_names.h"
 #include "run/compare/grouping.h"
 #include "run/compare/labels.h"
+#include "run/inputs/shareable.h"
 #include "run/study/study.h"
 #include "scenarios/loading/load.h"
 #include "topologies/report.h"
@@ -74,13 +75,14 @@ void draw_topologies(const std::vector<ComparedRun>& runs, analysis::Report& rep
     specs.push_back(spec);
     const std::optional<topologies::Topology> topology = topology_in(run, spec);
     if (!topology)
-      report.notes.push_back(
-          fmt::format("The topology {} isn't drawn, since that needs its files.", to_string(spec)));
+      report.notes.push_back(fmt::format("The topology {} isn't drawn, since that needs its files.",
+                                         with_short_paths({to_string(spec)}).front()));
     if (!topology || topology->graph.edges() > analysis::kMaxDrawnEdges) return;
     topologies::AnalyzeOptions options;
     options.eigenvalues = topology->mixing.fixed();
-    report.topologies.push_back(
-        analysis::draw({*topology, topologies::analyze(*topology, options), {}}));
+    topologies::TopologyReport facts = topologies::analyze(*topology, options);
+    facts.spec = with_short_paths({facts.spec}).front();
+    report.topologies.push_back(analysis::draw({*topology, facts, {}}));
   };
   for (const ComparedRun& run : runs) {
     if (!run.scenario.script) draw(run, run.scenario.topology);
@@ -108,13 +110,19 @@ std::string report_title(const std::vector<ComparedRun>& runs) {
 analysis::Report report_of(const std::vector<ComparedRun>& runs) {
   analysis::Report report{.title = report_title(runs), .series = {}};
   report.keys = distinguishing_keys(runs);
+  std::vector<std::vector<std::string>> settings;
+  for (const std::string& key : report.keys) {
+    std::vector<std::string> values;
+    for (const ComparedRun& run : runs) values.push_back(scenarios::heading_of(run.scenario, key));
+    settings.push_back(with_short_paths(std::move(values)));
+  }
   for (const ComparedRun& run : runs) {
     const auto same = [&](const auto& series) { return series.label == run.row; };
     auto found = std::ranges::find_if(report.series, same);
     if (found == report.series.end()) {
       found = report.series.insert(found, {run.row, {}});
-      for (const std::string& key : report.keys)
-        found->settings.push_back(scenarios::heading_of(run.scenario, key));
+      for (const std::vector<std::string>& values : settings)
+        found->settings.push_back(values[static_cast<std::size_t>(&run - runs.data())]);
     }
     found->seeds.push_back(&run.file);
   }
@@ -139,6 +147,7 @@ void write_report(const ReportRequest& request, const Notify& note) {
   label_runs(runs, {.for_figure = true});
   mark_tuned_at_border(runs, note);
   rename_runs(runs, request.labels);
+  for (ComparedRun& run : runs) make_shareable(run.file);
   analysis::Report report = report_of(runs);
   for (const std::string& given : request.results)
     if (auto study = stored_answer(given)) report.studies.push_back(std::move(*study));

@@ -14,6 +14,7 @@
 #include "run/study/presentation.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/loading/stored.h"
+#include "scenarios/schema/secrets.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {
@@ -71,6 +72,7 @@ Study::Study(const StudySubject& subject, const StudyOptions& options, fs::path 
   avoid_former_ddp(design_, folder_);
   sweep_.file = folder_ / kSweepFile;
   sweep_.directory = folder_;
+  sweep_.is_retimed = true;
   sweep_.text = std::string(kMark) + sweep_text(design_, kBaseFile);
   sweep_.base_text = std::string(kMark) + short_toml(design_.baseline);
 }
@@ -100,7 +102,8 @@ void Study::write_sweep() const {
   if (!answer_) {
     for (const char* name : {kAnswerFile, kFigureFile, kRecommendedFile})
       remove_file(folder_ / name);
-    replace_file(folder_ / kBaseFile, *sweep_.base_text);
+    replace_file(folder_ / kBaseFile,
+                 std::string(kMark) + short_toml(without_secrets(design_.baseline)));
   }
   replace_file(sweep_.file, *sweep_.text);
 }
@@ -129,7 +132,7 @@ std::string Study::recommended_text() const {
   std::string text(kMark);
   for (const std::string& sentence : summary_of(*answer_, design_))
     text += fmt::format("# {}\n", base::printable(sentence));
-  return text + short_toml(scheduled(design_, answer_->schedule));
+  return text + short_toml(without_secrets(as_single_run(scheduled(design_, answer_->schedule))));
 }
 
 // The JSON file is last, so the others are there if it is.

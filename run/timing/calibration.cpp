@@ -20,6 +20,7 @@
 #include "run/timing/retiming.h"
 #include "run/timing/suggested_keys.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/schema/secrets.h"
 #include "sim/cluster/client_speeds.h"
 #include "sim/cluster/network_cost.h"
 #include "sim/cluster/nodes/profiles.h"
@@ -143,7 +144,7 @@ class ClusterFit {
     if (std::ranges::count(options.keys, "cluster.step_time") > 0 && !scenario.cluster.step_time)
       scenario.cluster.step_time =  // the fit starts from that of the device profile
           scenarios::StepTimeConfig{{machine_of(scenario).cluster.step_time.front()}};
-    whole_text_ = to_toml(scenario);
+    whole_text_ = to_toml(as_single_run(scenario));
     text_ = to_toml(without_training(scenario));
     for (const std::string& key : options.keys) start_.push_back(starting_value(scenario, key));
     if (rows_.size() < start_.size())
@@ -172,8 +173,8 @@ class ClusterFit {
                              scaled_value(start_[k], std::exp(fit_.x[k])), fit_.error[k]});
     for (std::size_t i = 0; i < rows_.size(); ++i)
       result.differences.push_back(seconds[i] / rows_[i].seconds - 1);
-    result.scenario =
-        to_toml(scenarios::parse_scenario(whole_text_, {.file = options_.file}, changes(fit_.x)));
+    result.scenario = to_toml(without_secrets(
+        scenarios::parse_scenario(whole_text_, {.file = options_.file}, changes(fit_.x))));
     result.notes = notes();
     return result;
   }

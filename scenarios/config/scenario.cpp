@@ -251,6 +251,13 @@ std::string prefix_text(std::size_t phase, const Scenario& scenario) {
   return text + "\n";
 }
 
+Scenario as_single_run(Scenario scenario) {
+  if (scenario.output.models == StoredModels::kNone && !scenario.given.contains("output.models") &&
+      !scenario.run.timing_only && !scenario.script)
+    scenario.output.models = StoredModels::kAveraged;
+  return scenario;
+}
+
 bool needs_learner(const Scenario& scenario) {
   return !scenario.run.timing_only ||
          !(scenario.cluster.step_time || scenario.cluster.has_client_steps()) ||

@@ -437,6 +437,9 @@ Scenario part_before(std::size_t phase, const Scenario& scenario);
 /// updates depend on its total number of steps.
 std::string prefix_text(std::size_t phase, const Scenario& scenario);
 
+/// Returns the scenario of a run outside any sweep, which by default stores its averaged model.
+Scenario as_single_run(Scenario scenario);
+
 /// Returns whether the run has to load its data and count the work of a step.
 bool needs_learner(const Scenario& scenario);
 

@@ -15,6 +15,7 @@
 #include "scenarios/loading/key_docs.h"
 #include "scenarios/schema/contradictions.h"
 #include "scenarios/schema/scenario_schema.h"
+#include "scenarios/schema/secrets.h"
 
 namespace consim::scenarios {
 
@@ -72,12 +73,16 @@ Scenario read_scenario(const Value& root, const Origin& origin, Report& report) 
                   std::filesystem::absolute(origin.directory.empty() ? "." : origin.directory)};
   scenario_format().read(root, {reading, ""}, scenario);
   resolve_alternatives(scenario, root);
+  scenario.given = GivenKeys::in(root);
+  // A stored scenario names its models, but can be run again for its timing alone.
+  if (scenario.run.timing_only && scenario.given.is_overridden("run.timing_only") &&
+      !scenario.given.is_overridden("output.models"))
+    scenario.output.models = StoredModels::kNone;
   find_contradictions(scenario, root, report);
   throw_if_any(report);
   resolve_profiles(scenario.cluster, report);
   note_replaced_link(root, report);
   scenario.former_values = FormerValues::in(root);
-  scenario.given = GivenKeys::in(root);
   return scenario;
 }
 
@@ -162,9 +167,13 @@ void flatten(const Value& value, const std::string& key, std::vector<Leaf>& leav
   }
 }
 
+Value shown_keys(const Scenario& scenario) {
+  return without_secrets("", scenario_format().write(scenario));
+}
+
 std::vector<Leaf> leaves_of(const Scenario& scenario) {
   std::vector<Leaf> leaves;
-  flatten(scenario_format().write(scenario), "", leaves);
+  flatten(shown_keys(scenario), "", leaves);
   return leaves;
 }
 
@@ -227,7 +236,7 @@ std::string to_toml(const Scenario& scenario) {
 }
 
 std::string value_of(const Scenario& scenario, const std::string& key) {
-  const Value root = scenario_format().write(scenario);
+  const Value root = shown_keys(scenario);
   std::vector<const Value*> found;
   collect(root, current_path(key, moved_scenario_keys()), found);
   std::vector<std::string> texts;
@@ -237,7 +246,7 @@ std::string value_of(const Scenario& scenario, const std::string& key) {
 
 std::string heading_of(const Scenario& scenario, const std::string& key) {
   const std::string path = current_path(key, moved_scenario_keys());
-  const Value root = scenario_format().write(scenario), usual = scenario_format().write(Scenario{});
+  const Value root = shown_keys(scenario), usual = scenario_format().write(Scenario{});
   const Value* found = find_value(root, path);
   const Table* table = found == nullptr ? nullptr : found->get<Table>();
   if (table == nullptr) return value_of(scenario, key);

@@ -73,7 +73,8 @@ enum class FileKind : std::uint8_t {
 /// Returns kUnknown also if the file is unreadable, can be read only once (a pipe), or isn't TOML.
 FileKind file_kind(const std::filesystem::path& file);
 
-// Serializing and comparing scenarios.
+// Serializing and comparing scenarios. Only the two functions to_toml see secrets
+// (schema/secrets.h).
 //
 //   parse_scenario(to_toml(s), {}) == s                 // for every valid s
 //   value_of(s, "topology.nodes")  ->  "16"

@@ -18,6 +18,7 @@
 #include "scenarios/loading/examples.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/schema/scenario_schema.h"
+#include "scenarios/schema/secrets.h"
 #include "scenarios/schema/sweep_schema.h"
 
 namespace consim::scenarios {
@@ -92,7 +93,7 @@ class StoredNames {
 
   /// Returns the part "key=value" of a point's name, spelled as in the stored results if any.
   std::string name_part(const Axis& axis, const std::string& short_key, const Value& value) const {
-    std::string own = short_key + "=" + value_label(value);
+    std::string own = short_key + "=" + value_label(without_secrets(axis.key, value));
     if (parts_.empty() || parts_.contains(own)) return own;
     const std::vector<Spelling> known = spellings_below(axis.key);
     if (known.empty()) return own;
@@ -196,7 +197,8 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
                         .tunes = draft.tunes,
                         .arm = draft.arm->name});
       for (std::size_t i = draft.first_tuned; i < draft.after_tuned; ++i)
-        points.back().tuned.push_back({draft.axes[i]->key, draft.axes[i]->place, draft.value(i)});
+        points.back().tuned.push_back({draft.axes[i]->key, draft.axes[i]->place,
+                                       without_secrets(draft.axes[i]->key, draft.value(i))});
       points.back().place_of = [self = shared_from_this(), &draft](const std::string& key) {
         return self->place_of(draft, key);
       };

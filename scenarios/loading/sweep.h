@@ -144,7 +144,8 @@ struct SweepRequest {
   std::function<std::vector<std::string>(const description::Value& point)> complete_point = {};
   /// Selects the arms, by name, to which `complete_point` applies. By default, it applies to all.
   std::function<bool(const std::string& arm)> completes_arm = {};
-  bool arms_last = false;  ///< whether an arm's `set` applies after `overrides` instead of before
+  bool arms_last = false;   ///< whether an arm's `set` applies after `overrides` instead of before
+  bool is_retimed = false;  ///< the caller uses the trainings, but not their stored times
 };
 
 /// Expands a sweep to its points. Parses one scenario per point, about 1 ms each. `notes` works as

@@ -34,7 +34,8 @@ Format<Scenario> describe() {
                                  {"all", StoredModels::kAll}}),
            {.name = "models",
             .doc = "trained models to save in the result file at the end of the run; `all`: the "
-                   "averaged model and every node's local model"})
+                   "averaged model and every node's local model",
+            .default_text = "`\"averaged\"` for a single run, and `\"none\"` in a sweep"})
       .add(&OutputConfig::extendable, flag(),
            {.name = "extendable",
             .doc = "keep the checkpoint NAME.h5.end.checkpoint, so that the finished run can be "

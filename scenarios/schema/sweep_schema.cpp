@@ -9,6 +9,7 @@
 #include "base/description/document.h"
 #include "base/description/fields.h"
 #include "base/hash.h"
+#include "scenarios/schema/secrets.h"
 
 namespace consim::scenarios {
 
@@ -227,7 +228,8 @@ class Reader {
   static void reject_duplicates(const Axis& axis, const At& at) {
     std::map<std::string, const Value*> by_label;
     for (const Value& value : axis.values) {
-      const auto [known, added] = by_label.try_emplace(value_label(value), &value);
+      const auto [known, added] =
+          by_label.try_emplace(value_label(without_secrets(axis.key, value)), &value);
       if (added) continue;
       if (same_value(value, *known->second))
         at.problem(value.place, {.what = found_text(value) + " appears twice",

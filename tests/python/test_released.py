@@ -1,4 +1,4 @@
-"""Programs written against releases run unchanged on the files that they stored with those releases."""
+"""Programs written against releases run on the files that they stored, with at most the changelog's upgrade steps."""
 
 import contextlib
 import io
@@ -31,12 +31,20 @@ def enter_archive(test, revision):
     os.chdir(pathlib.Path(folder.name) / revision)
 
 
+def keep_outdated(*functions):
+    """Applies the changelog's upgrade step to the unpacked program."""
+    program = pathlib.Path("program.py")
+    call = rf"(consim\.(?:{'|'.join(functions)})\(.*?)output_dir="
+    program.write_text(re.sub(call, r"\1keep_outdated=True, output_dir=", program.read_text()))
+
+
 class Release5e45d5a9(unittest.TestCase):
     def setUp(self):
         enter_archive(self, "5e45d5a9")
 
     @unittest.skipUnless(sys.version_info[:2] == (3, 11), "that release fingerprinted the bytecode of Python 3.11")
     def test_its_program_keeps_finished_runs_and_resumes_the_paused_one(self):
+        keep_outdated("sweep")
         finished = {name: pathlib.Path(name).read_bytes() for name in FINISHED}
         began = consim.open_result("paused.h5")
         created, first_rows = began.attributes["created"], began.steps
@@ -71,6 +79,7 @@ class Release4e3e7dc3(unittest.TestCase):
 
     @current
     def test_its_program_keeps_finished_runs_and_resumes_the_paused_ones(self):
+        keep_outdated("sweep")
         names = ("built-in.h5", "sweep/seed=1.h5", "sweep/seed=2.h5")
         finished = {name: pathlib.Path(name).read_bytes() for name in names}
         paused = {}
@@ -114,6 +123,7 @@ class ReleaseE62740f4(unittest.TestCase):
     @current
     def test_its_program_keeps_the_sweep_and_resumes_the_paused_runs(self):
         enter_archive(self, "e62740f4")
+        keep_outdated("sweep")
         finished = {path: path.read_bytes() for path in pathlib.Path("sweep").glob("*.h5")}
         paused = {}
         for name in ("snapshots.h5", "private.h5", "local-epochs.h5"):
