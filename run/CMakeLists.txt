@@ -19,7 +19,7 @@ consim_add_module(run
     assembly/overlap.h assembly/tied_names.h
     resume/numerics_text.h
     notes/checked_range.h notes/idle_values.h notes/note_sink.h notes/run_notes.h notes/starvation.h
-    host_clock.h row_outputs.h stored_model.h
+    early_end.h host_clock.h row_outputs.h stored_model.h
   SOURCES
     inputs/build_version.cpp inputs/input_files.cpp inputs/phase_summary.cpp inputs/reference_run.cpp
     inputs/scenario_source.cpp inputs/shareable.cpp inputs/stored_run.cpp
@@ -30,7 +30,7 @@ consim_add_module(run
     resume/branches.cpp resume/checkpoints.cpp resume/extension.cpp resume/numerics.cpp
     notes/fabric_notes.cpp notes/method_notes.cpp notes/notes.cpp notes/ring_note.cpp notes/run_notes.cpp
     notes/checked_range.cpp notes/idle_values.cpp notes/note_sink.cpp notes/starvation.cpp notes/unused_keys.cpp
-    ending.cpp execute.cpp forecast.cpp memory.cpp plan.cpp problems.cpp result_header.cpp row_outputs.cpp script.cpp
+    early_end.cpp ending.cpp execute.cpp forecast.cpp memory.cpp plan.cpp problems.cpp result_header.cpp row_outputs.cpp script.cpp
     stored_model.cpp with_pilots.cpp
     timing/gossip_time.cpp timing/retiming.cpp
     "${git_revision}"

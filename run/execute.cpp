@@ -12,7 +12,7 @@
 #include "base/option_names.h"
 #include "run/assembly/client_results.h"
 #include "run/assembly/client_rounds.h"
-#include "run/assembly/federated.h"
+#include "run/early_end.h"
 #include "run/ending.h"
 #include "run/inputs/reference_run.h"
 #include "run/inputs/stored_run.h"
@@ -102,18 +102,18 @@ class Run::Session final {
                   {.output = run.options_.output, .phases = run.options_.keep_phases}),
         outputs_(run.scenario_, branches_, clock_,
                  {watcher, [this] { return is_pause_due(); }, [this] { engine_.request_pause(); }}),
-        recorder_(
-            {.plan = parts_.plan,
-             .steps_per_epoch = parts_.machine.steps_per_epoch,
-             .checkpoint_every = parts_.checkpoint_every,
-             .branch_at = branches_.steps(),
-             .phases = recorded_phases(parts_),
-             .nodes = parts_.machine.cluster.nodes,
-             .stop_when = run.scenario_.run.stop_when,
-             .metrics =
-                 swarm_ ? parts_.machine.learner->metric_names() : std::vector<std::string>(),
-             .rounds = [this](std::int64_t steps) { return parts_.rounds->completed(steps); }},
-            swarm_.get(), outputs_),
+        recorder_({.plan = parts_.plan,
+                   .steps_per_epoch = parts_.machine.steps_per_epoch,
+                   .checkpoint_every = parts_.checkpoint_every,
+                   .branch_at = branches_.steps(),
+                   .phases = recorded_phases(parts_),
+                   .nodes = parts_.machine.cluster.nodes,
+                   .stop_when = run.scenario_.run.stop_when,
+                   .metrics =
+                       swarm_ ? parts_.machine.learner->metric_names() : std::vector<std::string>(),
+                   .rounds = [this](std::int64_t steps) { return parts_.rounds->completed(steps); },
+                   .client = parts_.rounds->config().client},
+                  swarm_.get(), outputs_),
         tracer_(run.scenario_.output.trace
                     ? std::make_unique<record::Tracer>(parts_.machine.cluster, outputs_)
                     : nullptr),
@@ -130,6 +130,7 @@ class Run::Session final {
     open(std::move(lock));
     if (message_recorder_) message_recorder_->start_over();
     outputs_.on_start({}, {});
+    early_ends_.plan(true);
     engine_.start();
   }
 
@@ -212,7 +213,7 @@ class Run::Session final {
       }
       if (failure()) return fail();
       if (outcome == kFinished && !in_evaluation) {
-        CONSIM_ASSERT(recorder_.steps_done() == parts_.plan.steps, recorder_.steps_done());
+        CONSIM_ASSERT(recorder_.is_complete(), recorder_.steps_done());
         return Status::kComplete;
       }
       const bool stopped = in_evaluation || stopped_by(run_.options_.stop)();
@@ -338,6 +339,7 @@ class Run::Session final {
     try {
       Progress progress;
       loader(progress, engine_, recorder_);
+      early_ends_.plan(false);
       algorithm_->load(loader);
       if (swarm_) swarm_->load(loader);
       if (tracer_) loader(*tracer_);
@@ -378,8 +380,7 @@ class Run::Session final {
 
   std::string reason(Status status) const {
     if (failure()) return *failure();
-    if (status == Status::kDiverged)
-      return "the training loss or the consensus distance isn't finite";
+    if (status == Status::kDiverged) return recorder_.divergence();
     if (unreachable_) return unreachable_reason(engine_);
     if (recorder_.is_stopped_by_sink()) return recorder_.stop_reason();
     if (!recorder_.stop_reason().empty()) return "run.stop_when: " + recorder_.stop_reason();
@@ -425,8 +426,6 @@ class Run::Session final {
   RunSummary finish(Status status) {
     notes_.add(missing_accuracy_note(run_.scenario_, recorder_.last_evaluation()));
     if (status == Status::kComplete) notes_.add(missed_outages_note(run_.scenario_, engine_.now()));
-    if (status == Status::kComplete && swarm_)
-      notes_.add(last_round_note(parts_, recorder_.steps_done()));
     record::Closing end = closing(status);
     if (status == Status::kComplete && !end.clients.empty() && swarm_->client_scores().empty())
       notes_.add(
@@ -513,6 +512,8 @@ class Run::Session final {
   std::unique_ptr<record::MessageLog> message_recorder_;  ///< null without output.messages
   std::unique_ptr<sim::CriticalPath> path_;               ///< null for very many nodes
   sim::Engine engine_;
+  EarlyEnds early_ends_{run_.scenario_.run.stop_when, parts_, engine_, recorder_,
+                        run_.options_.stop};
   std::optional<std::string> checkpoint_failure_;
   bool unreachable_ = false;  ///< consensus control missed a target
   std::optional<double> branched_seconds_;

@@ -91,7 +91,8 @@ std::unique_ptr<sim::Algorithm> rehearsed_gossip(scenarios::AlgorithmConfig algo
   if (const auto rule = rule_of(algorithm); rule->schedule() != nullptr) {
     auto& code = std::get<sim::GivenRule::Config>(algorithm.rule).code;
     code = code->scheduled(0, config.steps.end, [&](std::uint32_t step) {
-      return sim::Gossip::step_of(config, {step == 0, (step + 1) % rule->period() == 0}, 0, step);
+      return sim::Gossip::step_of(config, sim::Gossip::kind_of(config.steps, rule->period(), step),
+                                  0, step);
     });
   }
   return std::make_unique<sim::Gossip>(make_rule(algorithm, variables), mixing, config);

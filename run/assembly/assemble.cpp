@@ -280,8 +280,8 @@ void resolve_schedules(const Scenario& scenario, Assembly& parts) {
     const auto code = given->code->scheduled(all.begin, all.end, [&](std::uint32_t step) {
       const auto end = [](const Interval& one) { return one.steps.end; };
       config.steps = std::ranges::upper_bound(spans, step, {}, end)->steps;
-      const std::uint32_t done = step - config.steps.begin + 1;
-      return sim::Gossip::step_of(config, {done == 1, done % period == 0}, 0, step);
+      return sim::Gossip::step_of(config, sim::Gossip::kind_of(config.steps, period, step), 0,
+                                  step);
     });
     for (std::size_t i = phases.first; code && i <= phases.last; ++i) {
       std::get<sim::GivenRule::Config>(parts.phases[i].algorithm.rule).code = code;
@@ -356,7 +356,9 @@ sim::MessageSizes message_sizes(const Assembly& parts, const sim::Variables& var
   const double scale = static_cast<double>(parts.machine.cluster.message_size.count) /
                        static_cast<double>(layout.dimension) /
                        static_cast<double>(sim::size_of(layout.scalar));
-  sim::MessageSizes sizes{.conditional = variables.conditional(), .early = variables.early()};
+  sim::MessageSizes sizes{.conditional = variables.conditional(),
+                          .early = variables.early(),
+                          .gathered = variables.gathered()};
   for (std::size_t i = 0; i < variables.size(); ++i) {
     const auto variable = static_cast<sim::Variable>(i);
     const sim::Compression* by = variables.compression(variable);

@@ -34,6 +34,12 @@ struct Assembly {
   std::shared_ptr<const sim::Rounds> rounds = {};
   bool clips_gradients = false;
 
+  /// Returns the phase that has this step.
+  const PhaseParts& phase_at(std::int64_t step) const {
+    std::size_t phase = phases.size() - 1;
+    while (phases[phase].start > step) --phase;
+    return phases[phase];
+  }
   /// Returns the first logical step after `phase`.
   std::int64_t end_of(std::size_t phase) const {
     return phase + 1 < phases.size() ? phases[phase + 1].start : plan.steps;

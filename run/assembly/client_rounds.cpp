@@ -161,6 +161,20 @@ results::RoundsRecord rounds_record(const Assembly& parts) {
   return record;
 }
 
+bool has_fixed_rounds(const Assembly& parts, std::int64_t step) {
+  const sim::Learner* learner = parts.machine.learner.get();
+  return !parts.machine.client_batches.empty() ||
+         sim::is_users_own(parts.phase_at(step).algorithm.rule) ||
+         (learner != nullptr && learner->layout().has_round_hooks);
+}
+
+// Delayed averages are applied before the last step of a short round.
+std::int64_t steps_before_cut(const Assembly& parts, std::int64_t end) {
+  const std::int64_t begin = parts.rounds->at(end - 1).begin;
+  if (end - begin == rule_of(parts.phase_at(end - 1).algorithm)->period()) return end;
+  return std::max<std::int64_t>(0, std::min(end - 2, has_fixed_rounds(parts, begin) ? begin : end));
+}
+
 std::vector<std::string> round_notes(const Assembly& parts) {
   std::vector<std::string> notes;
   if (!parts.clients_take_turns) return notes;

@@ -32,6 +32,14 @@ std::int64_t trained_steps(const Assembly& parts, base::NodeId node, std::int64_
 /// Returns the clients of all rounds, or none if they aren't sampled or too many to store.
 results::RoundsRecord rounds_record(const Assembly& parts);
 
+/// Returns whether the steps of a round may depend on its length, because of local epochs, a custom
+/// rule or a model's round hooks. The round of `step` then can't be shortened once it has begun.
+bool has_fixed_rounds(const Assembly& parts, std::int64_t step);
+
+/// Returns the number of steps that are the same whether the algorithm ends after `end` steps or
+/// continues, apart from what the last step of any round does.
+std::int64_t steps_before_cut(const Assembly& parts, std::int64_t end);
+
 /// Returns notes on clients that can't take part, or whose rounds aren't stored.
 std::vector<std::string> round_notes(const Assembly& parts);
 

@@ -129,7 +129,7 @@ Retimed run_watched(const Assembly& parts, const sim::Cluster& cluster,
                     const std::vector<std::int64_t>& variable_bytes, std::int64_t steps) {
   sim::Variables variables;
   const std::unique_ptr<sim::Algorithm> algorithm = make_algorithm(parts, variables);
-  sim::MessageSizes sizes{.early = variables.early()};
+  sim::MessageSizes sizes{.early = variables.early(), .gathered = variables.gathered()};
   if (variable_bytes.empty()) sizes.compressed = message_sizes(parts, variables).compressed;
   for (std::size_t i = 0; i < variable_bytes.size() && i < variables.size(); ++i)
     sizes.compressed.push_back({static_cast<sim::Variable>(i), {variable_bytes[i]}});

@@ -32,9 +32,6 @@ std::int64_t client_state_bytes(const scenarios::Scenario& scenario, const Assem
 /// Throws InputError if the run can't honor one of the options.
 void check_federated(const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// Returns a note if a run with round hooks has ended within a round after `steps` steps, or "".
-std::string last_round_note(const Assembly& parts, std::int64_t steps);
-
 /// Returns notes on keys without an effect, on defaults that depart from published FedAvg, and on
 /// state that passes from one client to the next.
 std::vector<std::string> federated_notes(const scenarios::Scenario& scenario,

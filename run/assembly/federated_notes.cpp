@@ -35,7 +35,7 @@ class RoundNotes {
         table_(algorithm_key(scenario, index) + ".") {}
 
   std::vector<std::string> of_training() const {
-    return {period(), weights(), evaluations(), optimizer(), buffers(), variables(), cut_rounds()};
+    return {period(), weights(), optimizer(), buffers(), variables(), missed_rounds()};
   }
   std::vector<std::string> of_timing() const {
     const auto untrained = [&](const char* key, bool is_set) {
@@ -92,32 +92,6 @@ class RoundNotes {
         "{}weights: clients with {} to {} samples have equal weights; published FedAvg uses "
         "\"samples\"",
         table_, least, most);
-  }
-
-  bool is_evaluated_within_round() const {
-    const auto is_within = [&](std::int64_t steps) {
-      return parts_.rounds->at(steps - 1).end != steps;
-    };
-    const std::int64_t end = parts_.end_of(index_), every = parts_.plan.evaluate_every;
-    if (end == parts_.plan.steps && is_within(end)) return true;
-    if (every == 0) return false;
-    for (std::int64_t k = parts_.phases[index_].start / every + 1; k * every <= end; ++k)
-      if (is_within(k * every)) return true;
-    return false;
-  }
-
-  std::string evaluations() const {
-    const std::optional<int>& epochs = round_.local_epochs;
-    const bool is_weighted =
-        weights_by_samples(parts_.phases[index_]) && !parts_.shard_sizes.empty();
-    if (!(is_weighted || epochs) || !is_evaluated_within_round()) return "";
-    return fmt::format(
-        "{}{}: the run is evaluated or ends within a round, where the averaged model is the "
-        "unweighted mean; make {}, {}, or use run.rounds and run.evaluate_every_rounds",
-        table_, epochs ? "local_epochs" : "weights",
-        epochs ? "run.epochs and run.evaluate_every_epochs multiples of local_epochs"
-               : "run.steps and run.evaluate_every_steps multiples of the period",
-        epochs ? std::int64_t{*epochs} : std::int64_t{rule_of(algorithm_)->period()});
   }
 
   std::string optimizer() const {
@@ -185,21 +159,12 @@ class RoundNotes {
                   : ", since they stay on the node");
   }
 
-  std::string cut_rounds() const {
+  std::string missed_rounds() const {
     const bool is_custom = sim::is_users_own(algorithm_.rule) && round_ != sim::RoundConfig{};
-    if (!is_custom && !has_hooks(parts_, index_)) return "";
-    if (algorithm_.quorum < 1)
-      return table_ +
-             "quorum: a client that misses the average never ends its round, so on_round_end isn't "
-             "called for it";
-    for (const sim::Rounds::Span& span : parts_.rounds->config().spans)
-      if (span.start > parts_.phases[index_].start && span.start <= parts_.end_of(index_) &&
-          span.start < parts_.plan.steps && parts_.rounds->at(span.start - 1).end != span.start)
-        return fmt::format(
-            "{}period: a change of the algorithm or the members cuts round {} short at step {}, "
-            "without on_round_end or its last exchange",
-            table_, parts_.rounds->at(span.start - 1).number, span.start);
-    return "";
+    if (algorithm_.quorum == 1 || (!is_custom && !has_hooks(parts_, index_))) return "";
+    return table_ +
+           "quorum: a client that misses the average never ends its round, so on_round_end isn't "
+           "called for it";
   }
 
   const Assembly& parts_;
@@ -240,18 +205,6 @@ void add_speed_notes(const Scenario& scenario, std::vector<std::string>& notes) 
 }
 
 }  // namespace
-
-std::string last_round_note(const Assembly& parts, std::int64_t steps) {
-  if (steps == 0 || !parts.rounds) return "";
-  const sim::Rounds::Round last = parts.rounds->at(steps - 1);
-  std::size_t phase = 0;
-  while (parts.end_of(phase) < steps) ++phase;
-  if (last.end == steps || !has_hooks(parts, phase)) return "";
-  return fmt::format(
-      "run: it ends after {} of the {} steps of round {}, so the final model has updates that "
-      "on_round_end never sees; use run.rounds and run.evaluate_every_rounds",
-      steps - last.begin, last.end - last.begin, last.number);
-}
 
 std::vector<std::string> federated_notes(const Scenario& scenario, const Assembly& parts) {
   std::vector<std::string> notes;

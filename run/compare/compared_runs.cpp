@@ -311,9 +311,8 @@ void note_overshoot(const std::vector<ComparedRun>& runs, bool is_time,
     const auto &least = *used.begin(), &most = *used.rbegin();
     if (most.first <= kUnequal * std::max(budget, least.first)) continue;
     notes.push_back(fmt::format(
-        "the runs overshoot run.stop_when.{} = {} unequally, since they stop only at evaluations: "
-        "{} used {}, and {} used {}. Evaluate more often with run.evaluate_every_steps, or let "
-        "{} fit each run's length to the budget",
+        "the runs overshoot run.stop_when.{} = {} unequally, since they finish their last round: "
+        "{} used {}, and {} used {}. Let {} fit each run's length to the budget",
         spent.column, text(budget), most.second, text(most.first), least.second, text(least.first),
         is_time ? base::spelled({"`consim compare --time`", "consim.compare(time=...)"})
                 : base::spelled({"`consim compare --traffic`", "consim.compare(traffic=...)"})));

@@ -134,6 +134,17 @@ RunCost average_cost(const Scenario& scenario, const ResultFile& file) {
   return average;
 }
 
+// Whether the run's last step is known to leave all nodes with the same model.
+bool ends_together(const Scenario& scenario) {
+  const scenarios::AlgorithmConfig& algorithm = algorithm_of(scenario, phases_run(scenario) - 1);
+  const std::vector<sim::Exchange> last = rule_of(algorithm)->exchanges({.periodic = true});
+  return std::holds_alternative<sim::Centralized::Config>(algorithm.rule) ||
+         std::ranges::any_of(last, [](const sim::Exchange& one) {
+           return one.exact && one.variables.has(sim::kModel) && one.slice.is_whole() &&
+                  one.order == sim::Order::kAdaptThenCombine;
+         });
+}
+
 bool ends_apart(const ResultFile& training) {
   return quantity_of(training, analysis::parse_quantity(analysis::kTimeWithAverage)) >
          quantity_of(training, analysis::parse_quantity("evaluations/simulated_time"));
@@ -302,8 +313,6 @@ RunCost ComparisonTrials::full_cost(const Method& method, std::int64_t steps, do
       method.coupling == Coupling::kBoth
           ? run(method, Purpose::kSearch, {{steps, rate}}, {design_.base.seed})
           : timings(method, steps);
-  const bool ends_together = std::holds_alternative<sim::Centralized::Config>(
-      algorithm_of(method.scenario, phases_run(method.scenario) - 1).rule);
   RunCost mean;
   for (const fs::path& path : paths) {
     const ResultFile file = read_trial(path);
@@ -312,7 +321,7 @@ RunCost ComparisonTrials::full_cost(const Method& method, std::int64_t steps, do
         static_cast<double>(steps) / static_cast<double>(paths.size()) /
         static_cast<double>(std::max<std::int64_t>(1, file.summary.totals.steps_done));
     mean.add(cost_of(file), share);
-    if (!ends_together && !evaluates_one_node(method.scenario))
+    if (!ends_together(method.scenario) && !evaluates_one_node(method.scenario))
       mean.add(average_cost(method.scenario, file), 1 / static_cast<double>(paths.size()));
   }
   return mean;
@@ -371,8 +380,8 @@ Scenario ComparisonTrials::scenario_of(const Method& method, const Measured& mea
 }
 
 bool is_noise_of_trials(const std::string& note) {
-  return is_caused_by_trials(note) || has_any(note, {kStarvedNote, kStaleNote, kUnreadNote,
-                                                     kNoRoundNote, "callbacks aren't called"});
+  return is_caused_by_trials(note) ||
+         has_any(note, {kStarvedNote, kStaleNote, kUnreadNote, "callbacks aren't called"});
 }
 
 }  // namespace consim::run

@@ -79,7 +79,7 @@ class ComparisonTrials {
   /// Returns the mean time of this length with the fresh seeds, without the final average. If only
   /// a training can tell it (Coupling::kBoth), returns that of the computation, a lower bound.
   double least_seconds(const Method& method, std::int64_t steps);
-  /// Returns the cost with a final average, unless the method ends with all-reduce. `rate` matters
+  /// Returns the cost with a final average, unless the last step has one. `rate` matters
   /// only for Coupling::kBoth, which is trained with one seed for it.
   RunCost full_cost(const Method& method, std::int64_t steps, double rate);
   /// Returns the metric for each rate and then each seed, with the sign that makes more better, and

@@ -38,20 +38,6 @@ std::vector<std::string> silent_edges(const Scenario& scenario, const Assembly& 
   return notes;
 }
 
-// Returns a note if a phase, with those that continue it, ends before its first round does.
-std::string short_phase_note(const Scenario& scenario, const Assembly& parts, std::size_t i) {
-  const std::int64_t period = rule_of(parts.phases[i].algorithm)->period();
-  if (i > 0 && continues(parts, i)) return "";
-  std::size_t last = i;
-  while (last + 1 < parts.phases.size() && continues(parts, last + 1)) ++last;
-  const std::int64_t steps = parts.end_of(last) - parts.phases[i].start;
-  if (period <= steps) return "";
-  const bool has_epochs = passes(scenario) != models::Passes::kContinuous;
-  return fmt::format("{}.{} gives rounds of {} steps, but the {} has only {}, so {}",
-                     algorithm_key(scenario, i), has_epochs ? "local_epochs" : "period", period,
-                     steps == parts.plan.steps ? "run" : "phase", steps, kNoRoundNote);
-}
-
 }  // namespace
 
 std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& parts) {
@@ -62,7 +48,6 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
   std::vector<SharedTopology> graphs;
   for (const PhaseParts& phase : parts.phases) graphs.push_back(phase.topology);
   add(gossip_note(scenario, graphs));
-  for (std::size_t i = 0; i < parts.phases.size(); ++i) add(short_phase_note(scenario, parts, i));
   for (const std::string& note : round_notes(parts)) add(note);
   for (const sim::MembershipSpan& stay : parts.machine.cluster.stays)
     if (stay.from >= parts.plan.steps)

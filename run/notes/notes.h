@@ -4,7 +4,6 @@
 #pragma once
 
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "run/assembly/assembly.h"
@@ -12,11 +11,8 @@
 
 namespace consim::run {
 
-/// The end of the note on a period that is longer than its phase.
-inline constexpr std::string_view kNoRoundNote = "no round is completed";
-
-/// Returns warnings for the user: why gossip won't converge to the average, periods longer than
-/// their phase, keys without effect, and graph or data files that may be misinterpreted.
+/// Returns warnings for the user: why gossip won't converge to the average, keys
+/// without effect, and graph or data files that may be misinterpreted.
 std::vector<std::string> notes_on(const scenarios::Scenario& scenario, const Assembly& parts);
 
 }  // namespace consim::run

@@ -6,6 +6,7 @@
 
 #include "base/archive.h"
 #include "base/errors.h"
+#include "run/assembly/client_rounds.h"
 #include "run/inputs/stored_run.h"
 #include "run/options.h"
 #include "run/resume/checkpoints.h"
@@ -187,13 +188,11 @@ BranchWriter::BranchWriter(const Scenario& scenario, const Assembly& parts, Conf
   std::ranges::sort(config_.phases);
   const auto repeated = std::ranges::unique(config_.phases);
   config_.phases.erase(repeated.begin(), repeated.end());
+  for (const std::size_t phase : config_.phases)
+    starts_.push_back(steps_before_cut(parts, parts.phases[phase].start));
 }
 
-std::vector<std::int64_t> BranchWriter::steps() const {
-  std::vector<std::int64_t> steps;
-  for (const std::size_t phase : config_.phases) steps.push_back(parts_.phases[phase].start);
-  return steps;
-}
+std::vector<std::int64_t> BranchWriter::steps() const { return starts_; }
 
 void BranchWriter::begin_with(BranchRows rows, const Programs& programs) {
   programs_ = programs;
@@ -203,6 +202,7 @@ void BranchWriter::begin_with(BranchRows rows, const Programs& programs) {
 
 void BranchWriter::pass_phase() {
   config_.phases.erase(config_.phases.begin());
+  starts_.erase(starts_.begin());
   kept_.reset();
   if (!is_waiting()) rows_ = {};
 }

@@ -174,14 +174,17 @@ class BranchWriter {
              const std::function<void(base::Saver&)>& save_state);
 
  private:
-  std::int64_t next_start() const { return parts_.phases[config_.phases.front()].start; }
+  /// Returns the first step that may depend on the next phase to keep.
+  std::int64_t next_start() const { return starts_.front(); }
   void pass_phase();
   void pass_phases_before(std::int64_t done);
   record::NewCheckpoint new_checkpoint() const;
 
   const scenarios::Scenario& scenario_;
   const Assembly& parts_;
-  Config config_;  ///< `phases` holds the pending phases, ascending
+  Config config_;
+  std::vector<std::int64_t> starts_;  ///< next_start() for each of config_.phases  ///< `phases`
+                                      ///< holds the pending phases, ascending
   BranchRows rows_;
   Programs programs_;
   std::optional<record::NewCheckpoint> kept_;  ///< latest candidate for the next phase

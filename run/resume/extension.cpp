@@ -8,6 +8,7 @@
 
 #include "base/errors.h"
 #include "base/option_names.h"
+#include "run/assembly/client_rounds.h"
 #include "run/inputs/stored_run.h"
 #include "run/resume/checkpoints.h"
 #include "scenarios/loading/control_references.h"
@@ -122,7 +123,7 @@ std::optional<record::Checkpoint> extension_checkpoint(const fs::path& output,
 
 ExtensionPoint::ExtensionPoint(const Scenario& scenario, const Assembly& parts)
     : is_pending_(scenario.output.extendable && obstacle_to_extension(scenario).empty()),
-      last_step_(parts.plan.steps - 1) {}
+      last_step_(std::min(parts.plan.steps - 1, steps_before_cut(parts, parts.plan.steps))) {}
 
 bool ExtensionPoint::is_due(std::int64_t done, std::int64_t furthest) {
   max_lead_ = std::max(max_lead_, furthest - done);

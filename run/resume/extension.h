@@ -3,11 +3,11 @@
 //   consim run ring.toml --set output.extendable=true --set run.steps=100
 //   consim run ring.toml --set output.extendable=true --set run.steps=300 --resume
 //
-// The final state of a run isn't a state of a longer one: the last step is always evaluated,
-// delayed averages are applied early, and fast nodes wait instead of starting the next step. So a
-// run with output.extendable saves `<output>.end.checkpoint` shortly before any node starts the
-// last step, and keeps that file. The longer run resumes from there, and repeats the few steps
-// after it.
+// The final state of a run isn't a state of a longer one: the last step is always evaluated and
+// ends its round, delayed averages are applied early, and fast nodes wait instead of starting the
+// next step. So a run with output.extendable saves `<output>.end.checkpoint` shortly before any
+// node starts the last step, and keeps that file. The longer run resumes from there, and repeats
+// the few steps after it.
 //
 // Guarantee: the extended result is bitwise identical to that of a run that was this long from the
 // start. Where the earlier steps depend on the length of the run, it can't be extended.
@@ -55,7 +55,7 @@ class ExtensionPoint {
 
  private:
   bool is_pending_;
-  std::int64_t last_step_;
+  std::int64_t last_step_;  ///< the first step that differs in a longer run
   std::int64_t max_lead_ = 0;
 };
 

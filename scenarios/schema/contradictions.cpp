@@ -341,9 +341,9 @@ class Contradictions : private Inspection {
           fmt::format("is \"recompute\", but run.train_samples_evaluated is {}",
                       run.train_samples_evaluated),
           "expected run.train_samples_evaluated >= 2");
-    if (run.timing_only && run.stop_when != sim::StopWhen{} && sound({"run.stop_when"}))
+    if (run.timing_only && run.stop_when.needs_evaluations() && sound({"run.stop_when"}))
       add("run.stop_when", "can't be combined with run.timing_only, which evaluates nothing",
-          "remove one of the two");
+          "remove one of the two, or stop only on simulated_time or bytes_sent");
     if (run.timing_only && scenario_.output.models != StoredModels::kNone && sound({"output"}))
       add("output.models", "can't be combined with run.timing_only, which trains no model",
           "remove one of the two");
@@ -360,7 +360,8 @@ class Contradictions : private Inspection {
   // Rejects early-stopping conditions that no evaluation can meet.
   void check_stop(const RunConfig& run) const {
     if (run.stop_when == sim::StopWhen{} || !sound({"run.stop_when", "workload"})) return;
-    if (run.evaluate_every_epochs == 0 && !run.evaluate_every_steps &&
+    if (run.stop_when.needs_evaluations() && run.evaluate_every_epochs == 0 &&
+        !run.evaluate_every_steps &&
         sound({"run.evaluate_every_epochs", "run.evaluate_every_steps"}))
       add("run.stop_when", "can't stop the run early, since only its end is evaluated",
           "expected run.evaluate_every_epochs >= 1, or run.evaluate_every_steps");

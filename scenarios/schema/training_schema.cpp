@@ -297,8 +297,8 @@ Format<RunConfig> run_format() {
                    "one node every fourth step"})
       .add(&RunConfig::stop_when, sim::StopWhen::format(),
            {.name = "stop_when",
-            .doc = "early stopping: end the run at the first evaluation that meets one of these "
-                   "conditions"})
+            .doc = "early stopping: end the run when one of these conditions is met; time and "
+                   "traffic are checked in every step, and the others in every evaluation"})
       .add(&RunConfig::timing_only, flag(),
            {.name = "timing_only", .doc = "simulate only the timing, without training"})
       .add(&RunConfig::end_after_phase, optional(integer<std::int64_t>(0, 1000), "the last phase"),

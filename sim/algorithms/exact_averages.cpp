@@ -11,6 +11,7 @@ namespace consim::sim {
 // node may still be in the previous phase, or be waiting for its initial parameters.
 ExactAverages::ExactAverages(const ExchangePlan& plan, const Config& config)
     : steps_(config.steps),
+      period_(config.period),
       first_quorum_step_(steps_.begin),
       quorum_{config.quorum.fraction == 1 ? 0 : nodes_of(config.quorum.fraction, config.members),
               config.quorum.grace},
@@ -48,7 +49,9 @@ bool ExactAverages::apply_due(NodeId node, std::uint32_t step, const ExchangePla
                               Outbox& outbox, const std::function<void(Tag)>& applied) {
   auto& [pending, is_waiting] = delayed_[static_cast<std::size_t>(node)];
   const auto is_due = [&](const Pending& one) {
-    return step + 1 >= steps_.end || step >= one.tag.step + plan.exchange(one.tag).delay;
+    const bool is_cut = (steps_.end - steps_.begin) % period_ != 0;
+    return step + (is_cut ? 2 : 1) >= steps_.end ||
+           step >= one.tag.step + plan.exchange(one.tag).delay;
   };
   for (auto due = pending.begin();
        (due = std::find_if(due, pending.end(), is_due)) != pending.end();

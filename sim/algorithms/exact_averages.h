@@ -43,7 +43,9 @@ struct QuorumSequence {
 //
 //   plain     The node waits for the mean.
 //   delayed   The node keeps training, and applies the mean at the end of the step that is
-//             Exchange::delay steps later, or of the phase. Only then does it wait.
+//             Exchange::delay steps later, or of the phase. Only then does it wait. If the phase
+//             ends within a round, earlier averages are applied before its last step, whose average
+//             would otherwise include their updates again.
 //   quorum    An average after the gradient starts once a quorum has joined. Stragglers receive its
 //             result too, whichever step they are in.
 //
@@ -64,6 +66,7 @@ class ExactAverages {
   /// Contributes to the average with this tag, unless it has started without the node.
   void join(NodeId node, Tag tag, const ExchangePlan& plan, Outbox& outbox);
   void has_begun(Tag tag) { quorum_.has_begun(tag); }
+  void end_at(std::uint32_t steps) { steps_.end = steps; }
   /// Stores the result of a delayed average. Returns whether the node was waiting in apply_due.
   bool store(NodeId node, const CollectiveDone& done);
   /// Applies the delayed averages that are due at the end of `step`, and calls `applied` after
@@ -93,7 +96,7 @@ class ExactAverages {
   };
 
   StepRange steps_;
-  std::uint32_t first_quorum_step_;
+  std::uint32_t period_, first_quorum_step_;
   QuorumSequence quorum_;
   AverageWeight weight_;
   std::vector<Delayed> delayed_;  ///< per node, if any exchange has a delay

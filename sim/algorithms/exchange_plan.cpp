@@ -126,7 +126,10 @@ ExchangePlan::Step planned(ExchangePlan::Step step, const RoundPolicy& policy) {
 
 ExchangePlan::ExchangePlan(const Rule& rule, StepRange steps, const RoundPolicy& policy,
                            Options options)
-    : begin_(steps.begin), end_(steps.end), period_(rule.period()) {
+    : begin_(steps.begin),
+      end_(steps.end),
+      period_(rule.period()),
+      cut_(options.ends_round && (end_ - begin_) % period_ != 0 ? end_ : 0) {
   const Mixing mixing = rule.mixing();
   const auto* by_pieces = std::get_if<ByPieces>(&mixing);
   const ByPieces pieces = by_pieces != nullptr ? *by_pieces : ByPieces();

@@ -153,6 +153,7 @@ class ExchangePlan {
     bool fixed = true;
     /// For each step, whether its exchanges are skipped; empty if none are.
     std::vector<bool> left_out = {};
+    bool ends_round = true;  ///< whether the last step is periodic even if its round is short
   };
 
   ExchangePlan(const Rule& rule, StepRange steps, const RoundPolicy& policy, Options options);
@@ -160,7 +161,7 @@ class ExchangePlan {
       : ExchangePlan(rule, steps, policy, Options()) {}
 
   StepKind kind(std::uint32_t step) const {
-    return {step == begin_, period_ == 1 || (step - begin_ + 1) % period_ == 0};
+    return {step == begin_, period_ == 1 || (step - begin_ + 1) % period_ == 0 || step + 1 == cut_};
   }
   bool begins_round(std::uint32_t step) const {
     return period_ == 1 || (step - begin_) % period_ == 0;
@@ -192,6 +193,8 @@ class ExchangePlan {
   /// Returns the number of steps with gossip that precede `step` in the phase.
   std::int64_t gossips_before(std::uint32_t step) const {
     if (!listed_.empty()) return listed_[step - begin_].gossips_before;
+    if (step == cut_ && cut_ > 0)
+      return gossips_before(step - 1) + (of(step - 1).gossips() ? 1 : 0);
     const std::int64_t before = step - begin_, periods = before / period_;
     return (gossips_ ? before - periods : 0) + (gossips_at_period_ ? periods : 0) +
            (before > 0 ? more_at_first_ : 0);
@@ -212,6 +215,7 @@ class ExchangePlan {
                   const std::function<Step(const std::vector<Exchange>&)>& plan_of);
 
   std::uint32_t begin_, end_, period_;
+  std::uint32_t cut_;          ///< end_ if it cuts a round short, or else 0
   std::array<Step, 4> steps_;  ///< by kind, unless the steps are listed
   bool same_ = false;          ///< whether all steps have the same plan
   /// With a Schedule or skipped steps: an entry for each step, and one for the end.

@@ -66,11 +66,22 @@ std::vector<bool> Gossip::left_out(const Rule& rule, const Config& config) {
   if (!is_left_out) return {};
   const auto [begin, end] = config.steps;
   std::vector<bool> steps;
-  for (std::uint32_t step = begin; step < end; ++step) {
-    const StepKind kind{step == begin, (step - begin + 1) % rule.period() == 0};
-    steps.push_back(is_left_out(step_of(config, kind, 0, step)));
-  }
+  for (std::uint32_t step = begin; step < end; ++step)
+    steps.push_back(
+        is_left_out(step_of(config, kind_of(config.steps, rule.period(), step), 0, step)));
   return steps;
+}
+
+ExchangePlan Gossip::make_plan() const {
+  return {
+      *rule_, config_.steps, policy_, {fixed_ != nullptr, left_out(*rule_, config_), ends_round_}};
+}
+
+void Gossip::end_at(std::uint32_t steps) {
+  config_.schedule = config_.schedule.value_or(config_.steps);
+  config_.steps.end = steps;
+  averages_.end_at(steps);
+  if ((steps - config_.steps.begin) % rule_->period() != 0) plan_ = make_plan();
 }
 
 std::int64_t Gossip::rounds_before(std::uint32_t step) const {
@@ -89,7 +100,9 @@ std::int64_t Gossip::place_in_sequence(Tag tag) const {
 
 // Validates the loaded state, and rebuilds what checkpoints don't store.
 void Gossip::resume() {
-  if (!knows_late_) plan_ = ExchangePlan(*rule_, config_.steps, policy_);
+  if (!ends_round_) plan_ = make_plan();
+  if (!knows_late_)
+    plan_ = ExchangePlan(*rule_, config_.steps, policy_, {.ends_round = ends_round_});
   std::vector<std::int64_t> rounds;
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     const auto& members = config_.members;

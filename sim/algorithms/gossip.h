@@ -36,6 +36,7 @@
 // 100 bytes per node, 16 bytes per buffered message, and the cached rounds.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <functional>
@@ -91,6 +92,10 @@ class Gossip final : public Algorithm {
   Gossip(std::unique_ptr<const Rule> rule, const topologies::MixingSequence& mixing,
          const Config& config);
 
+  /// Returns the kind of a step, for a rule with this period.
+  static StepKind kind_of(StepRange steps, std::uint32_t period, std::uint32_t step) {
+    return {step == steps.begin, (step - steps.begin + 1) % period == 0 || step + 1 == steps.end};
+  }
   /// Returns what the rule's hooks see of a step.
   static RuleStep step_of(const Config& config, const StepKind& kind, NodeId node,
                           std::uint32_t step);
@@ -105,6 +110,7 @@ class Gossip final : public Algorithm {
   Decision decide(Tag tag, const Measurement& measured) override;
   bool has_quorum(std::uint32_t) const override { return config_.quorum.fraction < 1; }
   void has_begun(Tag tag) override { averages_.has_begun(tag); }
+  void end_at(std::uint32_t steps) override;
   void save(base::Saver& saver) override { persist(saver); }
   void load(base::Loader& loader) override {
     persist(loader);
@@ -142,6 +148,7 @@ class Gossip final : public Algorithm {
   };
 
   static std::vector<bool> left_out(const Rule& rule, const Config& config);
+  ExchangePlan make_plan() const;
 
   template <class Archive>
   void persist(Archive& archive) {
@@ -151,6 +158,10 @@ class Gossip final : public Algorithm {
     if constexpr (Archive::kLoading) knows_late_ = false;
     archive.since(6, knows_late_);
     archive(clients_, averages_, round_ends_);
+    if constexpr (Archive::kLoading)
+      ends_round_ = std::ranges::all_of(
+          nodes_, [&](const NodeState& node) { return node.now.step + 1 < config_.steps.end; });
+    archive.since(17, ends_round_);
   }
 
   NodeState& at(NodeId node) { return nodes_[static_cast<std::size_t>(node)]; }
@@ -217,6 +228,8 @@ class Gossip final : public Algorithm {
   /// False when resuming an older version's checkpoint, where late variables used the current
   /// matrices.
   bool knows_late_ = true;
+  /// False if a node had begun the last step in an older version, which left a short round open.
+  bool ends_round_ = true;
   std::optional<RelaySum> relay_;  ///< set if the rule mixes by RelaySums
 
   std::vector<NodeState> nodes_;

@@ -14,7 +14,7 @@
 //
 // prepare runs before each gradient. It may move x, at which the gradient is evaluated. A round is
 // period() steps (sim/algorithms/round.h): on_round_start precedes its first prepare, and
-// on_round_end follows its last adapt.
+// on_round_end follows its last adapt. The last step of a phase ends its round, however short.
 //
 // Example, D²:  X <- W(X̃ + C),  C <- X − X̃  with the local step X̃:
 //
@@ -83,7 +83,8 @@ struct Exchange {
 /// the topology count as one phase here.
 struct StepKind {
   bool first = false;
-  bool periodic = false;  ///< the last of Rule::period() steps, or of the client's local epochs
+  /// Whether it is the last of Rule::period() steps, of the client's local epochs, or of the phase.
+  bool periodic = false;
   /// With a Schedule, identifies the step's list of exchanges, from 1. For 0, Rule::exchanges
   /// returns every exchange that occurs in a step with these `first` and `periodic`.
   std::uint32_t pattern = 0;
@@ -347,7 +348,7 @@ class Rule {
   virtual void on_round_start(const RuleStep&, Outbox&) const {}
   /// Runs after the client's last adapt of a round, before the exchanges that follow it.
   virtual void on_round_end(const RuleStep&, Outbox&) const {}
-  /// Returns whether on_round_end is overridden, so that a round that never ends needs a note.
+  /// Returns whether on_round_end is overridden.
   virtual bool has_round_end() const { return false; }
   /// Returns whether prepare and adapt only borrow x for another iterate, so that the model's hook
   /// must wait for the update in mixed (sim/algorithms/round_ends.h).

@@ -31,6 +31,7 @@
 #include <array>
 #include <cmath>
 #include <functional>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -75,6 +76,7 @@ struct CollectiveCost {
   AllReduce kind = AllReduce::kRing;      ///< on a Cluster: the algorithm, which is never kFastest
   double copies = 1;                      ///< mean number of times that a message is sent
   int readers = 1;                        ///< number of nodes that receive each message
+  std::optional<base::Bytes> reply = {};  ///< what a server sends each node, if not bytes_sent
 
   /// Makes the collective longer by this delay.
   void add(const Delay& delay) {

@@ -22,7 +22,8 @@ class Rounds {
     const base::Bytes largest{std::ranges::max(call_.bytes).at(0)};
     const bool are_equal = std::ranges::min(call_.bytes).at(0) == largest.count;
     const bool is_plain = !call_.is_nccl && !call_.is_gloo;
-    for (int k = 0; k < n_ - 1; ++k) {
+    for (int i = 0; are_equal && i < n_; ++i) send(i, i + 1, {(n_ - 2) * largest.count});
+    for (int k = are_equal ? n_ - 2 : 0; k < n_ - 1; ++k) {  // equal rounds are added up at once
       round_.clear();
       for (int i = 0; i < n_; ++i) send(i, i + 1, block(i + n_ - lag - k));
       if (is_plain && !are_equal) end_round();

@@ -1,12 +1,15 @@
 #include "sim/cluster/network_cost.h"
 
 #include <algorithm>
+#include <functional>
+#include <limits>
 #include <map>
 #include <utility>
 
 #include "base/check.h"
 #include "sim/cluster/direct_exchange.h"
 #include "sim/cluster/gloo.h"
+#include "sim/cluster/group_cost.h"
 #include "sim/cluster/idle_network.h"
 #include "sim/cluster/nccl.h"
 #include "sim/cluster/nccl_sends.h"
@@ -95,8 +98,8 @@ CollectiveCost cost_of_algorithm(const Cluster& cluster, AllReduce kind, base::B
   return all_reduce_in_rounds(cluster, kind, what);
 }
 
-CollectiveCost fastest_on(const Cluster& cluster, base::Bytes size) {
-  const auto cost_of = [&](AllReduce kind) { return all_reduce_cost(cluster, kind, size); };
+CollectiveCost fastest_on(const Cluster& cluster,
+                          const std::function<CollectiveCost(AllReduce)>& cost_of) {
   CollectiveCost best = fastest_all_reduce(cost_of);
   const bool is_small =
       cluster.link.sharing != Sharing::kFlows || cluster.nodes <= kMaxButterflyNodes;
@@ -231,6 +234,35 @@ LastArrival last_arrival(Flows& idle, const std::vector<SizedMessage>& messages)
   return {idle.now() - start, last};
 }
 
+CollectiveCost all_gather_cost(const Cluster& cluster, AllReduce kind, base::Bytes all) {
+  using enum AllReduce;
+  const base::Bytes block = ring_chunk({cluster.nodes, all});
+  if (cluster.fabric.is_store) return all_reduce_cost(cluster, kind, block);  // it gathers anyway
+  if (kind == kFastest)
+    return fastest_on(cluster, [&](AllReduce one) { return all_gather_cost(cluster, one, all); });
+  CollectiveCost cost{};
+  if (kind == kNccl || kind == kBackend || kind == kGloo) {
+    const std::vector blocks(static_cast<std::size_t>(cluster.nodes), std::vector{block.count});
+    GroupCost ring =
+        group_cost(cluster, {GroupOperation::kAllGather, 0, blocks, kind != kGloo, kind == kGloo});
+    cost.duration = ring.duration;
+    cost.bytes_sent = ring.received.front();
+    cost.breakdown = std::move(ring.breakdown);
+    cost.kind = ring.kind;
+    cost.copies = mean_copies(cluster.loss);
+    return cost;
+  }
+  Cluster copying = cluster;
+  copying.reduction = {std::numeric_limits<double>::infinity()};
+  cost = all_reduce_cost(copying, kind == kRecursiveDoubling ? kHalvingDoubling : kind, all);
+  cost.duration /= 2;
+  for (base::Bytes* bytes : {&cost.bytes_sent, &cost.even, &cost.odd}) bytes->count /= 2;
+  for (base::Bytes& bytes : cost.by_node) bytes.count /= 2;
+  for (Delay& delay : cost.breakdown.delays) delay.duration /= 2;
+  for (Transfer& sent : cost.breakdown.traffic) sent.size.count /= 2;
+  return cost;
+}
+
 CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes size) {
   if (cluster.bucket.count == 0 || size <= cluster.bucket)
     return all_reduce_cost(cluster, kind, size);
@@ -248,7 +280,8 @@ CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes
 }
 
 CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Bytes size) {
-  if (kind == AllReduce::kFastest) return fastest_on(cluster, size);
+  if (kind == AllReduce::kFastest)
+    return fastest_on(cluster, [&](AllReduce one) { return all_reduce_cost(cluster, one, size); });
   if (kind == AllReduce::kBackend) kind = AllReduce::kNccl;  // PyTorch's default for GPUs
   CollectiveCost cost = cost_of_algorithm(cluster, kind, size);
   cost.kind = kind;

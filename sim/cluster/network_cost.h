@@ -58,6 +58,11 @@ LastArrival last_arrival(Flows& idle, const std::vector<SizedMessage>& messages)
 /// all-reduce groups the nodes by their regions (region_all_reduce.h).
 CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Bytes size);
 
+/// Returns the cost of an all-gather of `all` bytes, in equal blocks. NCCL and gloo use their rings
+/// (group_cost.h). Otherwise it is the second half of an all-reduce of `all` bytes, in which
+/// nothing is summed. Complexity: that of the all-reduce.
+CollectiveCost all_gather_cost(const Cluster& cluster, AllReduce kind, base::Bytes all);
+
 /// Returns the cost of a gradient all-reduce in k buckets that overlaps with the backward pass. The
 /// backward pass takes two thirds of the step time c and produces the buckets one by one. If one
 /// bucket's all-reduce takes a, then max(a, k a − (1 − 1/k) 2c/3) remains after the pass. Without

@@ -64,6 +64,8 @@ class ServerTransfers {
   std::optional<Closing> closing(const Wanted& wanted, base::Time now);
   /// Ends the uploads, and returns them by node. Requires a call of `closing` since the last one.
   std::vector<ServerTransfer> close(base::Time now);
+  /// Sets the size of the average that has just closed, if it differs from that of an upload.
+  void reply_with(base::Bytes size) { size_ = size; }
 
   /// Returns the node's download of the last average, if any. The first call after `close` decides
   /// who downloads it: the clients of `step`.
@@ -83,7 +85,7 @@ class ServerTransfers {
   const Cluster& cluster_;
   Members members_;
   std::vector<ServerTransfer> uploads_, downloads_;  ///< by node
-  base::Bytes size_ = {};                            ///< of the latest upload
+  base::Bytes size_ = {};                            ///< of the latest upload or reply
   std::uint32_t step_ = 0;                           ///< of the latest upload
   bool awaits_receivers_ = false;                    ///< whether downloads_ has only their begins
   bool is_shared_ = false;                           ///< whether uploads_ has its queueing

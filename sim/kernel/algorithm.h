@@ -38,7 +38,8 @@ struct MessageSizes {
   std::vector<Compressed> compressed = {};
   VariableSet conditional = {};  ///< take no bytes while they are 0, except in timing-only runs
 
-  VariableSet early = {};  ///< see Variables::declare_early
+  VariableSet early = {};     ///< see Variables::declare_early
+  VariableSet gathered = {};  ///< see Variables::gathered
 
   /// Returns the size of one of `parts` equal fragments of the variables, rounded up.
   base::Bytes of(VariableSet variables, std::uint32_t parts) const {
@@ -98,6 +99,8 @@ class Algorithm {
   virtual void has_begun(Tag) {}
   /// Whether it sends EventKind::kReply, which checkpoints before format 10 store as round 1.
   virtual bool sends_replies() const { return false; }
+  /// Makes the run end after this many steps, without changing its schedules (Engine::end_at).
+  virtual void end_at(std::uint32_t /*steps*/) {}
   virtual void save(base::Saver& saver) = 0;
   virtual void load(base::Loader& loader) = 0;
   /// Hints that an event for the node is imminent, so its state may be prefetched into the CPU

@@ -1,6 +1,7 @@
 #include "sim/kernel/collectives.h"
 
 #include <functional>
+#include <iterator>
 
 #include "base/check.h"
 #include "base/errors.h"
@@ -100,6 +101,8 @@ Collectives::Progress Collectives::check_uploads(Tag tag, base::Time now) {
       abandoned.push_back(std::exchange(found->versions[node], kAbsent));
   Started started = contributions(*found);
   started.cost.bytes_sent = sizes_.of(what.variables, what.parts);
+  started.cost.reply = reply_size(what, std::ssize(started.versions));
+  server_->reply_with(*started.cost.reply);
   started.end = now;
   started.abandoned = std::move(abandoned);
   started.uploads = std::move(uploads);
@@ -141,6 +144,47 @@ base::Time Collectives::free_at(std::span<const NodeId> group) const {
   return time;
 }
 
+// Returns the size of the gathered variables of all senders together.
+base::Bytes Collectives::gathered_size(const Join& what, std::int64_t senders) const {
+  const base::Bytes each = sizes_.of(what.variables & sizes_.gathered, what.parts);
+  return {senders * std::min(each.count, (std::int64_t{1} << kSizeBits) / senders)};
+}
+
+base::Bytes Collectives::reply_size(const Join& what, std::int64_t senders) const {
+  const std::int64_t dense = (what.variables & sizes_.gathered).size() * sizes_.plain.count;
+  return {sizes_.of(what.variables.without(sizes_.gathered), what.parts).count +
+          std::min(gathered_size(what, senders).count,
+                   base::divide_up(dense, std::int64_t{what.parts}))};
+}
+
+CollectiveCost Collectives::average_cost(const Cluster& some, const Join& what,
+                                         std::int64_t senders) const {
+  const base::Bytes size = sizes_.of(what.variables, what.parts);
+  if (some.server_bandwidth) {  // its time is linear in the bytes of both directions
+    const base::Bytes reply = reply_size(what, senders);
+    CollectiveCost cost = server_cost(some, {(size.count + reply.count) / 2});
+    cost.bytes_sent = size;
+    cost.reply = reply;
+    return cost;
+  }
+  const VariableSet summed = what.variables.without(sizes_.gathered);
+  if (summed == what.variables || some.fabric.is_store)
+    return (what.variables & sizes_.early) == what.variables
+               ? gradient_cost(some, some.all_reduce, size)
+               : all_reduce_cost(some, some.all_reduce, size);
+  CollectiveCost cost = all_gather_cost(some, some.all_reduce, gathered_size(what, senders));
+  if (summed.size() == 0) return cost;
+  const CollectiveCost sum = all_reduce_cost(some, some.all_reduce, sizes_.of(summed, what.parts));
+  std::vector<base::Bytes> both;
+  for (NodeId node = 0; node < some.nodes; ++node)
+    both.push_back({cost.bytes_of(node).count + sum.bytes_of(node).count});
+  cost.by_node = std::move(both);
+  cost.duration = std::min(cost.duration + sum.duration, base::kMaxModeledDuration);
+  std::ranges::copy(sum.breakdown.delays, std::back_inserter(cost.breakdown.delays));
+  std::ranges::copy(sum.breakdown.traffic, std::back_inserter(cost.breakdown.traffic));
+  return cost;
+}
+
 // Costs of named groups aren't cached, since an algorithm may draw new groups in every round.
 // Nor are those of sampled clients with their own speeds.
 CollectiveCost Collectives::cost_of(const Open& collective) {
@@ -153,9 +197,8 @@ CollectiveCost Collectives::cost_of(const Open& collective) {
   const auto among = [&](const std::vector<NodeId>& nodes) {
     const Cluster some = cluster_.speeds ? subcluster(in_step(cluster_, what.tag.step), nodes)
                                          : subcluster(cluster_, nodes);
-    if (averages && some.server_bandwidth) return server_cost(some, size);
     CollectiveCost cost =
-        is_early ? gradient_cost(some, kind, size) : all_reduce_cost(some, kind, size);
+        averages ? average_cost(some, what, collective.joined) : all_reduce_cost(some, kind, size);
     if (has_client_links(cluster_)) cost.breakdown.traffic.clear();  // the run has no fabric
     return cost;
   };
@@ -167,7 +210,8 @@ CollectiveCost Collectives::cost_of(const Open& collective) {
   if (!collective.group.empty()) return among(collective.group);
   if (cluster_.speeds && cluster_.client) return among(members_.at(what.tag.step));
   const std::int64_t since = members_.last_change(what.tag.step);
-  const auto [known, is_new] = costs_.try_emplace({kind, is_early, size, since});
+  const base::Bytes gathered = averages ? gathered_size(what, collective.joined) : base::Bytes{};
+  const auto [known, is_new] = costs_.try_emplace({kind, is_early, size, gathered, since});
   if (is_new) known->second = among(members_.at(what.tag.step));
   return known->second;
 }

@@ -10,6 +10,10 @@
 // cluster, and one with a quorum doesn't wait for offline nodes. The cost is that of an otherwise
 // idle network (sim/cluster/network_cost.h), even if concurrent groups share links of a fabric.
 //
+// Variables that can't be summed in their compressed form (MessageSizes::gathered) take an
+// all-gather of the contributions, after the all-reduce of any others. A server instead replies
+// with all of these contributions, or with their dense mean if that is smaller.
+//
 // If clients have their own speeds, an average through a server instead starts and ends when their
 // uploads have arrived (sim/cluster/server_transfers.h).
 //
@@ -119,6 +123,9 @@ class Collectives {
   Started contributions(const Open& collective) const;
   base::Time free_at(std::span<const NodeId> group) const;
   CollectiveCost cost_of(const Open& collective);
+  CollectiveCost average_cost(const Cluster& some, const Join& what, std::int64_t senders) const;
+  base::Bytes gathered_size(const Join& what, std::int64_t senders) const;
+  base::Bytes reply_size(const Join& what, std::int64_t senders) const;
   void check_sizes() const;
 
   const Cluster& cluster_;
@@ -128,7 +135,8 @@ class Collectives {
   std::vector<Delay> delays_;
   std::vector<base::Time> free_at_;  ///< by node: the end of its last collective
   /// Cached costs of collectives among all members.
-  std::map<std::tuple<AllReduce, bool, base::Bytes, std::int64_t>, CollectiveCost> costs_;
+  std::map<std::tuple<AllReduce, bool, base::Bytes, base::Bytes, std::int64_t>, CollectiveCost>
+      costs_;
   std::optional<ServerTransfers> server_;
   base::Time next_check_ =
       base::kStart;  ///< of the open average, if check_uploads has asked for one

@@ -53,7 +53,6 @@ void CriticalPath::schedules(const Event& event, std::span<const Delay> delays) 
 void CriticalPath::sends_with_care(const Event& message, const Sending& before) {
   const Loss& loss = cluster_.loss;
   const std::int64_t sent = copies(loss, cluster_.seed, place_of(message));
-  if (links_.any()) links_.add({message.source, message.target, {sent * message.size().count}});
   Id parent = after_outage(message.source, before.offline);
   parent = extend(parent, {Cause::kTransfer, 0, 0, before.download}, Role::kCollective);
   parent = extend(parent, {Cause::kTransfer, message.source, message.source, before.on_host});

@@ -65,6 +65,12 @@ void Engine::start() {
   for (NodeId node = 0; node < cluster_.nodes && !time_exhausted_; ++node) begin_step(node, 0);
 }
 
+void Engine::end_at(std::uint32_t steps) {
+  steps_ = steps;
+  algorithm_.end_at(steps);
+  if (swarm_) swarm_->end_at(steps);
+}
+
 void Engine::begin_step(NodeId node, std::uint32_t step) {
   if (asynchronous_ ? is_over() : step >= steps_ || !members_.has(node, step)) return;
   algorithm_.begin_step(node, step, outbox_);
@@ -149,6 +155,7 @@ void Engine::handle(const Event& event) {
       return bucket_ready(event);
     case EventClass::kCollectiveDone:
       at(event.target).end_traffic(now_);
+      if (!bookings_.empty()) count_bookings();
       break;
     case EventClass::kComputeDone:
       at(event.target).end_compute(now_);
@@ -279,6 +286,11 @@ void Engine::check_loaded() const {
     base::require_loaded(!buckets_.empty() || event.event_class != EventClass::kBucketReady,
                          "invalid event class");
   }
+  base::require_loaded(counted_before_.empty() || counted_before_.size() == nodes_.size(),
+                       "invalid traffic");
+  for (const Booking& booking : bookings_)
+    for (const Booking::Share& share : booking.shares)
+      base::require_loaded(share.node >= 0 && share.node < cluster_.nodes, "invalid traffic");
   for (const Buckets& one : buckets_)
     base::require_loaded(std::ranges::all_of(one.receivers, is_node) && one.sent <= one.count &&
                              one.count <= kMaxBucketsPerMessage && one.backward.count() >= 0 &&
@@ -400,19 +412,24 @@ void Engine::begin(const Collectives::Started& collective) {
                              ? swarm_->average(versions, {weights, std::ssize(nodes)})
                              : kNoVersion;
   report_collective(nodes, {end - cost.duration, end}, cost.breakdown);
+  Booking traffic{end};
+  traffic.shares.reserve(nodes.size());
   for (std::size_t place = 0; place < nodes.size(); ++place) {
     const base::Bytes bytes = cost.bytes_of(static_cast<NodeId>(place));
-    const base::Bytes received{cost.readers * bytes.count};
+    const base::Bytes received = cost.reply.value_or(base::Bytes{cost.readers * bytes.count});
     const bool is_stored = cluster_.fabric.is_store;
     if (is_stored || (cluster_.server_bandwidth && what.operand == Operand::kAverage))
-      bytes_sent_ += cost.with_copies(received).count;  // by the store or the server
+      traffic.replies += cost.with_copies(received).count;
+    const base::Bytes sent = is_stored ? bytes : cost.with_copies(bytes);
+    traffic.shares.push_back({nodes[place], sent.count, received.count});
     take_part({.time = end,
                .target = nodes[place],
                .version = mean,
                .tag = what.tag,
                .kind = what.quorum > 0 ? EventKind::kQuorum : EventKind::kPlain},
-              is_stored ? bytes : cost.with_copies(bytes), received);
+              sent);
   }
+  book(std::move(traffic));
 }
 
 base::Time Engine::run_collective(std::span<const NodeId> nodes, std::span<const Tag> tags,
@@ -421,9 +438,14 @@ base::Time Engine::run_collective(std::span<const NodeId> nodes, std::span<const
   for (const NodeId node : nodes)
     earliest = std::max(earliest, outages_.any() ? outages_.back(node, now_) : now_);
   const base::Time end = earliest + cost.duration;
-  if (reaches(end)) report_collective(nodes, {earliest, end}, cost.breakdown);
-  for (std::size_t i = 0; i < nodes.size() && reaches(end); ++i)
-    take_part({.time = end, .target = nodes[i], .tag = tags[i]}, cost.sent[i], cost.received[i]);
+  if (!reaches(end)) return end;
+  report_collective(nodes, {earliest, end}, cost.breakdown);
+  Booking traffic{end};
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    traffic.shares.push_back({nodes[i], cost.sent[i].count, cost.received[i].count});
+    take_part({.time = end, .target = nodes[i], .tag = tags[i]}, cost.sent[i]);
+  }
+  book(std::move(traffic));
   return end;
 }
 
@@ -437,13 +459,10 @@ void Engine::report_collective(std::span<const NodeId> nodes, base::Interval tim
   path_->begins(nodes, time, breakdown, offline);
 }
 
-// Charges a collective to the target of `done`, and schedules that event.
-void Engine::take_part(Event done, base::Bytes sent, base::Bytes received) {
+// Charges the time of a collective to the target of `done`, and schedules that event.
+void Engine::take_part(Event done, base::Bytes sent) {
   NodeAccount& node = at(done.target);
   node.begin_traffic(now_);
-  node.bytes_sent += sent.count;
-  node.bytes_received += received.count;
-  bytes_sent_ += sent.count;
   done.source = done.target;
   done.sequence = node.sequence++;
   done.event_class = EventClass::kCollectiveDone;
@@ -477,6 +496,7 @@ void Engine::report_ended() {
     open_steps_.erase(open_steps_.begin());
     if (swarm_ && asynchronous_)
       for (NodeId each = 0; each < cluster_.nodes; ++each) swarm_->end_step(each, step);
+    count_bookings();
     StepEnd end{step, last_end_.rounds, last_end_.tests, now_, bytes_sent_};
     if (decided_.any && decided_.step == step) end.target = decided_.decision.target;
     pauses = observer_.on_step_end(end) || is_over();

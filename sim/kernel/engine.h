@@ -18,6 +18,9 @@
 // (buckets.h). Every message then pays its sender's work (dispatch.h), the network, and NCCL's
 // costs if that is the cluster's library (sim/cluster/nccl_sends.h).
 //
+// Bytes count as sent once they have crossed their links: when a message has arrived, or an upload
+// to a store or a collective has ended. So the traffic never includes what still waits in a queue.
+//
 // Simulated time does not depend on tensor computations: without a Swarm (`nullptr`), the same
 // events happen at the same times.
 //
@@ -124,6 +127,9 @@ class Engine final : private Driver {
   /// Makes the current or next call of `run` return kPaused before it handles another event.
   /// Several pending requests cause only one pause. Call it from the thread that calls `run`.
   void request_pause() { pause_requested_ = true; }
+  /// Makes the run end after this many steps, in the algorithm and the Swarm too. Requires that no
+  /// node has begun the last one. To resume, call it again before loading these two.
+  void end_at(std::uint32_t steps);
 
   // Activities of any length and size, for nodes that are driven from outside (replay.h). They
   // start now, and the algorithm receives their ends as usual. They require a run without a Swarm
@@ -148,6 +154,7 @@ class Engine final : private Driver {
   /// Whether another event is due at the current time.
   bool has_event_now() { return !queue_.empty() && queue_.next().time == now_; }
 
+  bool is_asynchronous() const { return asynchronous_; }
   std::int64_t bytes_sent() const { return bytes_sent_; }
   base::Time now() const override { return now_; }
   std::uint64_t events() const { return events_; }
@@ -177,6 +184,11 @@ class Engine final : private Driver {
       archive.since(cluster_.link.host_bandwidth || cluster_.fabric.is_store ? 0 : 16, *dispatch_);
     if constexpr (Archive::kLoading) is_legacy_ = true;
     archive.since(16, is_legacy_, rendezvous_, connections_, buckets_);
+    if constexpr (Archive::kLoading) {
+      counted_before_.clear();
+      for (const NodeAccount& node : nodes_) counted_before_.push_back(node.sequence);
+    }
+    archive.since(17, counted_before_, bookings_);
     if (!has_kinds) restore_kinds();
     if constexpr (Archive::kLoading) check_loaded();
   }
@@ -190,6 +202,21 @@ class Engine final : private Driver {
     void persist(Archive& archive) {
       archive(any, step, decision.target, decision.distance, decision.rounds, decision.reached,
               decision.resolved);
+    }
+  };
+
+  /// The traffic of a collective or an upload, which counts when it ends.
+  struct Booking {
+    struct Share {  // no padding, since it is saved as bytes
+      std::int64_t node = 0, sent = 0, received = 0;
+    };
+    base::Time end = {};
+    std::vector<Share> shares = {};
+    std::int64_t replies = 0;  ///< bytes that a store or a server sends
+    bool is_upload = false;
+    template <class Archive>
+    void persist(Archive& archive) {
+      archive(end, shares, replies, is_upload);
     }
   };
 
@@ -218,7 +245,7 @@ class Engine final : private Driver {
   void begin(const Collectives::Started& collective);
   void report_collective(std::span<const NodeId> nodes, base::Interval time,
                          const Breakdown& breakdown);
-  void take_part(Event done, base::Bytes sent, base::Bytes received);
+  void take_part(Event done, base::Bytes sent);
   bool decide(const Collectives::Started& collective);
   void end_step(NodeId node, EndStep intent);
   void restore_kinds();
@@ -270,6 +297,9 @@ class Engine final : private Driver {
   base::Time carry_between_clients(const Event& message, base::Time begin);
   void packet_arrived(Event message);
   void message_received(const Event& message);
+  void count_traffic(const Event& message);
+  void book(Booking booking);
+  void count_bookings();
   void deliver(const Event& message);
   void deliver_locally(const Event& message);
   void complete(NodeId node);
@@ -314,6 +344,10 @@ class Engine final : private Driver {
   std::uint64_t events_ = 0;
   std::uint64_t messages_ = 0;
   std::int64_t bytes_sent_ = 0;
+  std::vector<Booking> bookings_;  ///< a heap, with the earliest end first
+  /// By node, after a checkpoint before format 17: the messages with lower sequence numbers were
+  /// counted when they were issued. Otherwise empty.
+  std::vector<std::uint32_t> counted_before_;
   base::Hash64 event_hash_;
 
   Outbox outbox_;

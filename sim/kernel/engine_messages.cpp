@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <bit>
 #include <cstring>
+#include <functional>
 #include <utility>
 
 #include "base/check.h"
@@ -126,10 +127,42 @@ inline void Engine::prepare(Event& message, bool repeats) {
   base::Time begin = std::max(message.time, online(from));
   begin += download_left(message, begin);
   message.time = dispatch_->ready({from, message.target, message.size()}, begin, repeats);
-  if (!cluster_.fabric.is_store || repeats) return;
-  if (path_ != nullptr) path_->links().add({from, from, message.size()});
-  at(from).bytes_sent += message.size().count;
-  bytes_sent_ += message.size().count;
+  if (cluster_.fabric.is_store && !repeats)
+    book({.end = message.time, .shares = {{from, message.size().count}}, .is_upload = true});
+}
+
+void Engine::book(Booking booking) {
+  bookings_.push_back(std::move(booking));
+  std::ranges::push_heap(bookings_, std::greater(), &Booking::end);
+}
+
+void Engine::count_bookings() {
+  for (; !bookings_.empty() && bookings_.front().end <= now_; bookings_.pop_back()) {
+    std::ranges::pop_heap(bookings_, std::greater(), &Booking::end);
+    const Booking& booking = bookings_.back();
+    bytes_sent_ += booking.replies;
+    for (const Booking::Share& share : booking.shares) {
+      const auto id = static_cast<NodeId>(share.node);
+      at(id).bytes_sent += share.sent;
+      at(id).bytes_received += share.received;
+      bytes_sent_ += share.sent;
+      if (booking.is_upload && path_ != nullptr) path_->links().add({id, id, {share.sent}});
+    }
+  }
+}
+
+inline void Engine::count_traffic(const Event& message) {
+  if (!counted_before_.empty() &&
+      message.sequence < counted_before_[static_cast<std::size_t>(message.source)]) [[unlikely]]
+    return;
+  const base::Bytes size{copies_of(message) * message.size().count};
+  if (cluster_.fabric.is_store) [[unlikely]]
+    count_bookings();
+  else
+    at(message.source).bytes_sent += size.count;
+  bytes_sent_ += size.count;
+  if (path_ != nullptr && path_->links().any())
+    path_->links().add({message.source, message.target, size});
 }
 
 base::Duration Engine::latency(NodeId from, NodeId to) {
@@ -319,15 +352,12 @@ void Engine::depart(Event message, int nccl_ranks, base::Duration lead) {
     ready += cost.start;
     sending.start += cost.start;
   }
-  const std::int64_t copies = copies_of(message), bytes = copies * message.size().count;
-  enter_network(message, ready, copies);
+  enter_network(message, ready, copies_of(message));
   if (!reaches(message.time)) return;
   ++sender.sequence;
   sender.begin_traffic(now_);
   at(to).begin_traffic(now_);
   if (message.kind == EventKind::kBucket) rendezvous_.await(to);
-  if (!cluster_.fabric.is_store) sender.bytes_sent += bytes;
-  bytes_sent_ += bytes;
   ++messages_;
   if (activities_ != nullptr) activities_->sends(message, now_ - lead);
   if (path_ != nullptr) path_->sends(message, sending);
@@ -352,6 +382,7 @@ void Engine::message_received(const Event& message) {
   receiver.end_traffic(now_);
   if (!is_lost(message)) receiver.bytes_received += message.size().count;
   at(message.source).end_traffic(now_);
+  count_traffic(message);
   if (!message.is_awaited) return deliver(message);
   if (message.kind == EventKind::kBucket) {
     complete(message.target);

@@ -41,6 +41,7 @@ class Phases final : public Algorithm {
   }
   void has_begun(Tag tag) override { algorithms_[phase_of(tag.step)]->has_begun(tag); }
   bool sends_replies() const override { return algorithms_.front()->sends_replies(); }
+  void end_at(std::uint32_t steps) override { algorithms_[phase_of(steps - 1)]->end_at(steps); }
   /// Saves only the phases that some node has reached, so a resumed run may change the later ones.
   void save(base::Saver& saver) override;
   void load(base::Loader& loader) override;

@@ -61,6 +61,7 @@ class ClientModels {
   /// Releases the copies that those of this step replace.
   void forget_before(std::int64_t step);
 
+  void end_at(std::int64_t steps) { config_.plan.steps = steps; }
   /// Scores the model of each of Plan::evaluated_clients on its parts of Split::kLocalTest. That is
   /// the averaged model with the client's private state after `averaged.steps` steps. Blocks. After
   /// a stop request, the scores are arbitrary.

@@ -98,6 +98,7 @@ class Measures {
   void settle(TensorWork::Lock& lock, std::uint32_t step);
   /// While this is set, new evaluation steps retain their rows however many steps are open.
   void keep_all_rows(bool keeps) { keeps_all_rows_ = keeps; }
+  void end_at(std::int64_t steps) { config_.plan.steps = steps; }
   /// Ignores all further steps.
   void stop() { has_stopped_ = true; }
   /// Whether the node's parameters and gradient are measured in this step.

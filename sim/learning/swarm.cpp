@@ -206,6 +206,13 @@ void Swarm::end_step(NodeId node, std::uint32_t step) {
   steps_[static_cast<std::size_t>(node)] = std::int64_t{step} + 1;
 }
 
+void Swarm::end_at(std::int64_t steps) {
+  const Lock lock = work_.lock();
+  plan_.steps = steps;
+  measures_.end_at(steps);
+  nodes_.client_models().end_at(steps);
+}
+
 VersionId Swarm::issue_share(Operation::Kind kind, NodeId node, VariableSet variables) {
   const auto step = static_cast<std::uint32_t>(step_of(node));
   const VersionId version = nodes_.versions().promise(variables, 1, step);

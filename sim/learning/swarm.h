@@ -145,6 +145,8 @@ class Swarm {
   void call_round_hook(NodeId node, RoundEdge edge);
   void enter_mixing(NodeId node, std::uint32_t step);
   void end_step(NodeId node, std::uint32_t step);
+  /// Shortens the plan. Requires that no node has begun a step whose measurements that changes.
+  void end_at(std::int64_t steps);
 
   /// Returns the metrics of a logical step that all nodes have ended. Blocks. Call it for every
   /// step, in order.
@@ -228,7 +230,7 @@ class Swarm {
   void keep_evaluated_model();
   void require_valid(const Operation& operation);
 
-  const Plan plan_;
+  Plan plan_;
   const bool in_lock_step_;
   const Members members_;
   const Roles roles_;

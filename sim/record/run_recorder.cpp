@@ -1,5 +1,7 @@
 #include "sim/record/run_recorder.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cmath>
 #include <utility>
@@ -25,7 +27,36 @@ std::size_t RunRecorder::phase_of(std::int64_t step) const {
   return phase;
 }
 
+void RunRecorder::on_stop(EarliestEnd earliest, std::function<void(std::int64_t)> move_end) {
+  earliest_end_ = std::move(earliest);
+  move_end_ = std::move(move_end);
+}
+
+void RunRecorder::end_at(EarlyEnd end) {
+  early_end_ = std::move(end);
+  if (early_end_.steps == 0) return;
+  config_.plan.steps = early_end_.steps;
+  move_end_(early_end_.steps);
+}
+
+void RunRecorder::stop(std::int64_t done, bool is_measured, const std::string& reason) {
+  if (reason.empty() || (!earliest_end_ && !is_measured)) return;
+  const std::int64_t steps = earliest_end_ ? earliest_end_(done, is_measured) : done;
+  if (steps >= config_.plan.steps) return;
+  if (steps > done) return end_at({steps, reason});
+  config_.plan.steps = done;
+  stop_reason_ = reason;
+}
+
+// An evaluation checks the budget together with its scores.
+void RunRecorder::check_budget(const sim::StepEnd& end) {
+  if (early_end_.steps > 0 || (swarm_ && config_.plan.evaluated(end.step))) return;
+  stop(std::int64_t{end.step} + 1, swarm_ == nullptr,
+       config_.stop_when.reached({.simulated_time = end.time, .bytes_sent = end.bytes_sent}));
+}
+
 bool RunRecorder::on_step_end(const sim::StepEnd& end) {
+  if (config_.stop_when.has_budget()) check_budget(end);
   if (swarm_ && config_.plan.evaluated_locally(end.step)) sink_.flush();
   const std::int64_t done = std::int64_t{end.step} + 1;
   checkpoint_due_ = config_.checkpoint_every > 0 && done % config_.checkpoint_every == 0 &&
@@ -77,9 +108,11 @@ void RunRecorder::settle(const sim::StepEnd& end) {
     phase.max_distance = std::fmax(phase.max_distance, measured.consensus_distance);
     phase.max_distance_after_mixing =
         std::fmax(phase.max_distance_after_mixing, measured.consensus_distance_after_mixing);
-    state_.diverged |=
+    const bool diverges =
         (measured.has_loss && !std::isfinite(measured.train_loss)) ||
         (config_.plan.measured(end.step) && !std::isfinite(measured.consensus_distance));
+    if (diverges && !std::exchange(state_.diverged, true))
+      divergence_ = describe_divergence(end.step, measured);
   }
   const Phase& described = config_.phases[phase_of(end.step)];
   if (described.estimates) {
@@ -87,9 +120,23 @@ void RunRecorder::settle(const sim::StepEnd& end) {
     state_.critical.add(measured.gradients, config_.nodes);
   }
   if (config_.plan.recorded(end.step) || state_.diverged) write(end, measured);
+  if (!swarm_ && state_.steps_done == early_end_.steps) stop_reason_ = early_end_.reason;
   if (!swarm_ || !config_.plan.evaluated(end.step) || state_.diverged) return;
   due_ = {end};
   evaluate();
+}
+
+std::string RunRecorder::describe_divergence(std::int64_t step,
+                                             const sim::StepMeasurement& measured) const {
+  const std::vector<sim::NodeId>& nodes = measured.diverged;
+  if (nodes.empty())
+    return fmt::format("the {} isn't finite in step {}",
+                       std::isinf(measured.train_loss) ? "training loss" : "consensus distance",
+                       step + 1);
+  return fmt::format(
+      "the training loss of {} {}{} isn't finite in step {}", config_.client ? "client" : "node",
+      config_.client ? config_.client(nodes.front(), step) : nodes.front(),
+      nodes.size() > 1 ? fmt::format(" and {} more", nodes.size() - 1) : "", step + 1);
 }
 
 void RunRecorder::evaluate() {
@@ -110,18 +157,19 @@ void RunRecorder::use(const sim::StepEnd& end, const results::EvaluationRow& sco
        {scores.train_loss, scores.train_accuracy, scores.test_loss, scores.test_accuracy})
     state_.hash.add(score);
   state_.phases[phase_of(end.step)].test_accuracy = scores.test_accuracy;
+  if (state_.steps_done == early_end_.steps) stop_reason_ = early_end_.reason;
   if (config_.plan.last(end.step)) return;
   const std::optional<std::string>& metric = config_.stop_when.metric;
   const auto k = static_cast<std::size_t>(std::ranges::find(config_.metrics, metric) -
                                           config_.metrics.begin());
-  stop_reason_ =
+  const std::string reached =
       config_.stop_when.reached({.test_accuracy = scores.test_accuracy,
                                  .test_loss = scores.test_loss,
                                  .train_loss = scores.train_loss,
                                  .simulated_time = end.time,
                                  .bytes_sent = end.bytes_sent,
                                  .metric = metric ? swarm_->metrics().test.at(k) : results::kNone});
-  if (stop_reason_.empty()) stop_reason_ = requested_;
+  stop(state_.steps_done, true, reached.empty() ? requested_ : reached);
 }
 
 void RunRecorder::write(const sim::StepEnd& end, results::StepRow row) {

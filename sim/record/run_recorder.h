@@ -65,12 +65,19 @@ class RowSink {
   /// Called before the first row, with the evaluations that a resumed run already has.
   virtual void on_start(std::span<const results::EvaluationRow>,
                         std::span<const results::MetricRow>) {}
-  /// Polled after each row. A reason ends the run at that evaluation, or at the next one.
+  /// Polled after each row. A reason stops the run at that evaluation, or at the next one.
   virtual std::string stop_request() { return {}; }
 };
 
 inline constexpr std::int64_t kBranchWindow = 32;
 inline constexpr std::int64_t kMaxUnmeasured = 32;
+
+/// An end of a run before its planned one.
+struct EarlyEnd {
+  std::int64_t steps = 0;  ///< 0: there is none
+  std::string reason = {};
+  bool is_foreseen = false;  ///< whether it was computed before the run got there
+};
 
 class RunRecorder final : public sim::Observer {
  public:
@@ -94,10 +101,22 @@ class RunRecorder final : public sim::Observer {
     std::vector<std::string> metrics = {};  ///< the names of the custom metrics
     /// Returns the column `round` after this many steps. If it is null, the column is NaN.
     std::function<double(std::int64_t steps)> rounds = {};
+    /// Returns the client that a node runs in a step. Null without client sampling.
+    std::function<sim::NodeId(sim::NodeId, std::int64_t)> client = {};
   };
+  /// Returns after how many steps a run can end that has a reason to stop after `done`. The second
+  /// argument says whether `done` itself would need no further measurements.
+  using EarliestEnd = std::function<std::int64_t(std::int64_t done, bool is_measured)>;
 
   /// `swarm` is null in a timing-only run, whose rows have no training metrics.
   RunRecorder(const Config& config, sim::Swarm* swarm, RowSink& sink);
+
+  /// Lets a run that stops continue until `earliest`, of which `move_end` is then told. Without
+  /// this call, a run stops only where it needs no further measurements, and does so at once.
+  void on_stop(EarliestEnd earliest, std::function<void(std::int64_t steps)> move_end);
+  /// Replaces the early end that lies ahead.
+  void end_at(EarlyEnd end);
+  const EarlyEnd& early_end() const { return early_end_; }
 
   /// Evaluates the initial model, or performs the evaluation that is due in a loaded state.
   void begin();
@@ -110,6 +129,8 @@ class RunRecorder final : public sim::Observer {
   bool evaluation_due() const { return !due_.empty(); }
   /// Whether a step's loss or consensus distance wasn't finite.
   bool diverged() const { return state_.diverged; }
+  /// Says in which step that was, and on which node or client.
+  const std::string& divergence() const { return divergence_; }
   /// The reason for early stopping (stop_when) after the last step; empty to continue.
   const std::string& stop_reason() const { return stop_reason_; }
   /// Whether that reason is the sink's instead.
@@ -118,6 +139,7 @@ class RunRecorder final : public sim::Observer {
   bool checkpoint_due() const { return checkpoint_due_; }
   /// Whether the last step is within kBranchWindow steps before one of `branch_at`.
   bool branch_due() const { return branch_due_; }
+  bool is_complete() const { return state_.steps_done == config_.plan.steps; }
   std::int64_t steps_done() const { return state_.steps_done; }
   /// Returns the number of steps that all nodes have ended, recorded or not.
   std::int64_t steps_ended() const { return state_.steps_done + std::ssize(pending_); }
@@ -141,6 +163,7 @@ class RunRecorder final : public sim::Observer {
     persist_row(archive, last_evaluation_);
     archive.since(5, due_);
     archive.since(11, requested_);
+    archive.since(17, early_end_.steps, early_end_.reason, early_end_.is_foreseen);
   }
 
  private:
@@ -176,6 +199,9 @@ class RunRecorder final : public sim::Observer {
   }
 
   void settle(const sim::StepEnd& end);
+  void check_budget(const sim::StepEnd& end);
+  void stop(std::int64_t done, bool is_measured, const std::string& reason);
+  std::string describe_divergence(std::int64_t step, const sim::StepMeasurement& measured) const;
   void write(const sim::StepEnd& end, results::StepRow row);
   void evaluate();
   void write(const sim::StepEnd& end, results::EvaluationRow row);
@@ -196,6 +222,10 @@ class RunRecorder final : public sim::Observer {
   bool checkpoint_due_ = false;
   bool branch_due_ = false;
   std::string stop_reason_;
+  EarlyEnd early_end_;
+  EarliestEnd earliest_end_;
+  std::function<void(std::int64_t)> move_end_;
+  std::string divergence_ = "the training loss or the consensus distance isn't finite";
   std::string requested_;  ///< the sink's first stop request
   std::chrono::duration<double> evaluating_ = {};
 };

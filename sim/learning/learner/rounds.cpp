@@ -25,13 +25,18 @@ Rounds::Round Rounds::at(std::int64_t step) const {
   const Span& span = config_.spans[i];
   const std::int64_t before = (step - span.start) / span.length;
   const std::int64_t begin = span.start + before * span.length;
-  return {first_[i] + before, begin, begin + span.length};
+  std::int64_t end = begin + span.length;
+  if (i + 1 < config_.spans.size()) end = std::min(end, config_.spans[i + 1].start);
+  if (step < config_.steps) end = std::min(end, config_.steps);
+  return {first_[i] + before, begin, end};
 }
 
 double Rounds::completed(std::int64_t steps) const {
-  const auto [number, begin, end] = at(steps);
+  if (steps == 0) return 0;
+  const auto [number, begin, end] = at(steps - 1);
+  const std::int64_t length = steps == end ? end - begin : config_.spans[span_of(begin)].length;
   return static_cast<double>(number) +
-         static_cast<double>(steps - begin) / static_cast<double>(end - begin);
+         static_cast<double>(steps - begin) / static_cast<double>(length);
 }
 
 Turn Rounds::turn(base::NodeId client, std::int64_t step) const {
@@ -41,8 +46,8 @@ Turn Rounds::turn(base::NodeId client, std::int64_t step) const {
             round.end - round.begin, step - round.begin};
   if (config_.batches.empty()) return turn;
   const std::int64_t epoch = config_.steps_per_epoch, batches = config_.batches.at(place);
-  turn.steps = turn.steps / epoch * batches;
-  turn.done = turn.done / epoch * batches + std::min(turn.done % epoch, batches);
+  for (std::int64_t* steps : {&turn.steps, &turn.done})
+    *steps = *steps / epoch * batches + std::min(*steps % epoch, batches);
   return turn;
 }
 
@@ -72,8 +77,7 @@ void Rounds::for_each_turn(std::int64_t steps,
                            const std::function<void(std::int64_t, base::NodeId)>& visit) const {
   for (std::int64_t step = 0; step < steps;) {
     for (const base::NodeId node : config_.members.at(step)) visit(step, client(node, step));
-    const std::size_t next = span_of(step) + 1;
-    step = std::min(at(step).end, next < config_.spans.size() ? config_.spans[next].start : steps);
+    step = at(step).end;
   }
 }
 

@@ -28,7 +28,7 @@ namespace consim::sim {
 struct Turn {
   base::NodeId client = 0;
   std::int64_t samples = 0;  ///< size of the client's training set
-  std::int64_t steps = 1;    ///< number of its local steps in a complete round
+  std::int64_t steps = 1;    ///< number of its local steps in the round
   std::int64_t done = 0;     ///< number of those that precede the step
 };
 
@@ -52,11 +52,11 @@ class Rounds {
     std::vector<std::int64_t> samples = {};  ///< by client; empty if the run has no learner
     /// Mini-batches per epoch, by client; empty if every client trains in every step.
     std::vector<std::int64_t> batches = {};
-    std::int64_t steps_per_epoch = 1;  ///< with `batches`, all rounds are whole epochs
+    std::int64_t steps_per_epoch = 1;  ///< with `batches`, all rounds begin with an epoch
     std::int64_t steps = 0;            ///< length of the run
     int clients = 0;
   };
-  /// The steps begin, …, end − 1. The next span or the end of the run may cut a round short.
+  /// The steps begin, …, end − 1. The next span or the end of the run ends a round early.
   struct Round {
     std::int64_t number = 0, begin = 0, end = 1;
   };

@@ -100,6 +100,13 @@ struct DeclaredSize {
 using Compression = std::variant<TopK, RandomK, Sign, Quantized, ChunkedTopK, CosineTopK, Threshold,
                                  LowRank, DeclaredSize>;
 
+/// Returns whether a sum over nodes is as small as one node's message. It isn't if each node has
+/// its own indices, or its own scale for few bits.
+inline bool is_summable(const Compression& by) {
+  return std::holds_alternative<Threshold>(by) || std::holds_alternative<LowRank>(by) ||
+         std::holds_alternative<DeclaredSize>(by);
+}
+
 description::Fields<CosineTopK> cosine_top_k_fields();
 
 /// Returns the scenario format of the compressors that any algorithm may use.

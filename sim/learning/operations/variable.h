@@ -162,6 +162,15 @@ class Variables {
         result = result | static_cast<Variable>(i);
     return result;
   }
+  /// Returns the variables whose compressed forms can't be summed (is_summable), so that an exact
+  /// average must gather them.
+  VariableSet gathered() const {
+    VariableSet result;
+    for (std::size_t i = 0; i < declared_.size(); ++i)
+      if (declared_[i].compression && !is_summable(*declared_[i].compression))
+        result = result | static_cast<Variable>(i);
+    return result;
+  }
 
  private:
   Variable add_to(VariableSet& set, const std::string& name) {

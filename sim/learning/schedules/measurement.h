@@ -123,7 +123,8 @@ struct Measurement {
 /// The columns of /steps that the Swarm fills in once a step's tensor work has finished. Values
 /// that were not measured are NaN. The recorder sets the other columns.
 struct StepMeasurement : results::StepRow {
-  bool has_loss = true;  ///< false if no measured node computed a gradient
+  bool has_loss = true;                     ///< false if no measured node computed a gradient
+  std::vector<base::NodeId> diverged = {};  ///< the nodes whose loss isn't finite, ascending
   GradientSpread gradients = {};
 };
 

@@ -1,7 +1,7 @@
-// Early stopping: StopWhen ends a run as soon as an evaluation meets one of its conditions.
+// Early stopping: StopWhen ends a run as soon as one of its conditions is met.
 //
-// A run can stop early only at an evaluation, so its last recorded step is always evaluated. The
-// evaluation of the initial model is ignored.
+// Time and traffic are checked in every step, and the other conditions in every evaluation but that
+// of the initial model. The last step ends its round and is evaluated (run/early_end.h).
 //
 //   const StopWhen stop{.test_accuracy = 0.9};
 //   stop.reached({.test_accuracy = 0.912}) == "test_accuracy is 0.912";
@@ -38,6 +38,8 @@ struct StopWhen {
   std::optional<double> at_least = {}, at_most = {};
   bool operator==(const StopWhen&) const = default;
 
+  bool has_budget() const { return simulated_time || bytes_sent; }
+  bool needs_evaluations() const { return test_accuracy || test_loss || train_loss || metric; }
   /// Describes the first condition that is met, or returns an empty string if none is.
   std::string reached(const Reached& now) const;
   static description::Format<StopWhen> format();

@@ -66,6 +66,8 @@ StepMeasurement measure(const StepMoments& moments) {
   result.has_loss = moments.gradients > 0;
   result.train_loss =
       result.has_loss ? sum(moments.loss) / static_cast<double>(moments.gradients) : kNotMeasured;
+  for (std::size_t i = 0; !std::isfinite(result.train_loss) && i < moments.loss.size(); ++i)
+    if (!std::isfinite(moments.loss[i])) result.diverged.push_back(static_cast<NodeId>(i));
   result.consensus_distance = moments.after.distance();
   result.consensus_distance_before_mixing = moments.before_mixing.distance();
   if (moments.after_mixing.folded > 0)
