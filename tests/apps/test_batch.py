@@ -364,20 +364,20 @@ class Interruptions(BatchTest):
         sweep = self.sweep(
             'base = "scenario.toml"\nset.algorithm.kind = "local_sgd"\n'
             'set.topology = { family = "erdos_renyi", nodes = 8, probability = 0.01 }\n'
-            "[axes]\nalgorithm.period = [2, 5000, 6000]\nseed = [1, 2]\n"
+            "set.cluster.clients = 100\n[axes]\nalgorithm.period = [2, 50, 60]\nseed = [1, 2]\n"
         )
         for _ in range(2):  # the second batch reuses the results
             done = consim("batch", sweep, "--output-dir", self.folder / "out", "--jobs", 1)
             self.assertEqual(done.stderr.count("consim: topology: "), 1, done.stderr)
-            self.assertEqual(done.stderr.count("no round is completed"), 1, done.stderr)
-            self.assertIn("no round is completed (first in the run period=5000,seed=1)", done.stderr)
-            affected = "; ".join(f"period={period},seed={seed}" for period in (5000, 6000) for seed in (1, 2))
+            self.assertEqual(done.stderr.count("clients take part"), 1, done.stderr)
+            self.assertIn("in 6 rounds (first in the run period=50,seed=1)", done.stderr)
+            affected = "; ".join(f"period={period},seed={seed}" for period in (50, 60) for seed in (1, 2))
             self.assertIn(f"has varying numbers, which `consim info` shows for each of {affected}\n", done.stderr)
-        self.assertIn("rounds of 6000 steps", consim("info", self.folder / "out/period=6000,seed=2.h5").stdout)
+        self.assertIn("at most 40 of 100", consim("info", self.folder / "out/period=60,seed=2.h5").stdout)
         planned = consim("batch", sweep, "--output-dir", self.folder / "new", "--dry-run")
         self.assertIn("(first in the run period=2,seed=1, and similar in 5 more)", planned.stderr)
         # An estimate stores no result, so it shows the note of each period.
-        self.assertEqual(consim("estimate", sweep).stderr.count("no round is completed"), 2)
+        self.assertEqual(consim("estimate", sweep).stderr.count("clients take part"), 2)
 
     def test_graphs_that_an_algorithm_does_not_use_are_told(self):
         sweep = self.sweep(

@@ -220,12 +220,9 @@ class Verdicts(CompareTest):
                 # A round of four steps may be left, and an average that the nodes turn out not to need.
                 self.assertTrue(limit * (1 - 9 / row["steps"]) < row[key] <= limit, row)
 
-    def test_a_period_longer_than_the_run_is_noted_only_for_the_chosen_length(self):
+    def test_a_period_longer_than_the_run_is_charged_one_average(self):
         methods = {"rare": '{ kind = "local_sgd", period = 1000, exact = true }'}
-        answer = self.compare(methods, *SMALL)
-        self.assertNotIn("no round is completed", self.done.stderr)
-        steps = rows_of(answer)["rare"]["steps"]
-        self.assertRegex(" ".join(answer["caveats"]), f"rare: .* has only {steps}, so no round is completed")
+        self.assert_rows_are_runs(self.compare(methods, *SMALL), methods)
 
     def test_a_starved_asynchronous_method_trains_on_its_cluster_and_gets_its_note(self):
         slow = "--set=cluster.network.latency='2 s'"

@@ -314,12 +314,13 @@ class OnResults(unittest.TestCase):
             keys = ("run.steps=60", "cluster.step_time=1 s", "cluster.network.latency=0 s", *keys)
             command("run", "quadratic.toml", "-o", name, *(f"--set={key}" for key in keys))
 
-        for every in (11, 36):  # with steps of one second
-            run(f"time-{every}.h5", "run.stop_when.simulated_time=9.5 s", f"run.evaluate_every_steps={every}")
-        # Six nodes send two messages of 1 MB in each step.
-        for every in (1, 5):
-            keys = ("cluster.message_size=1 MB", "run.stop_when.bytes_sent=20 MB", f"run.evaluate_every_steps={every}")
-            run(f"bytes-{every}.h5", *keys)
+        for period in (11, 36):  # with steps of one second; a round of local epochs is completed
+            rounds = ("algorithm.kind=local_sgd", "algorithm.local_epochs=1", f"workload.steps_per_epoch={period}")
+            run(f"time-{period}.h5", "run.stop_when.simulated_time=9.5 s", *rounds)
+        # Six nodes send two messages of 1 MB in each gossip round.
+        for rounds in (1, 5):
+            keys = ("cluster.message_size=1 MB", "run.stop_when.bytes_sent=20 MB", f"algorithm.gossip_rounds={rounds}")
+            run(f"bytes-{rounds}.h5", *keys)
         for results, note in (
             (["time-11.h5", "time-36.h5"], "time-36 used 36 s, and time-11 used 11 s"),
             (["bytes-1.h5", "bytes-5.h5"], "bytes-5 used 60 MB, and bytes-1 used 24 MB"),

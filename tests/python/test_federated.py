@@ -220,11 +220,6 @@ class Training(unittest.TestCase):
         self.assertIn("inherits another client's optimizer state", notes)
         self.assertIn("inherits the rule's variables own from", run(scenario(), rule=Scaffold(None))[1])
 
-    def test_an_unweighted_evaluation_within_a_round_gets_a_note(self) -> None:
-        for steps, every, is_noted in ((12, 6, False), (13, 6, True), (12, 4, True)):
-            keys = {**scenario(weights="samples"), "run": {"steps": steps, "evaluate_every_steps": every}}
-            self.assertEqual("within a round" in run(keys)[1], is_noted)
-
     def test_fedavg_as_published_has_no_note_with_plain_sgd_equal_shards_and_no_buffers(self) -> None:
         keys = scenario(weights="samples", optimizer_state="fresh", average_buffers=True)
         self.assertEqual(run(keys, train=[SHARDS[1]] * len(SIZES))[1], "")

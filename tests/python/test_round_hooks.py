@@ -347,16 +347,28 @@ def noisy(update):
     return update + 0.01 * torch.randn_like(update)
 
 
+class ShortRounds(unittest.TestCase):
+    def test_the_last_step_ends_its_round(self):
+        x = START.repeat(NODES, 1)
+        for steps in (3, 3, 1):
+            x = x - 0.7 * (x - local(x, steps)).mean(0)
+        diloco = {"kind": "diloco", **OUTER, "period": 3, "outer_momentum": 0.0}
+        sparse = {"kind": "sparseloco", **OUTER, "period": 3, "compression": LOSSLESS}
+        for algorithm in (diloco, sparse):
+            result = run(algorithm, {"run.steps": 7}, model=Hooked(clip))
+            torch.testing.assert_close(nodes_of(result), x, atol=TOLERANCE, rtol=0)
+            self.assertEqual(result.state_dict(0)["calls"].tolist(), [3, 3])
+            self.assertEqual(notes_of(result), "")
+
+    def test_a_budget_completes_a_round_whose_length_the_hooks_know(self):
+        stop = {"run.stop_when.simulated_time": "1 ms"}
+        result = run({"kind": "fedavg", "period": 2}, stop, model=Hooked(clip))
+        expected = local(START.repeat(NODES, 1), 2).mean(0).expand(NODES, -1)
+        torch.testing.assert_close(nodes_of(result), expected, atol=TOLERANCE, rtol=0)
+
+
 class Notes(unittest.TestCase):
     FEDAVG = {"kind": "fedavg", "period": 2}
-
-    def test_a_run_that_ends_within_a_round(self):
-        text = "ends after 1 of the 2 steps of round 2, so the final model has updates that on_round_end never sees"
-        self.assertIn(text, notes_of(run(self.FEDAVG, {"run.steps": 5}, model=Hooked(clip))))
-        stop = {"run.evaluate_every_steps": 5, "run.stop_when.simulated_time": "1 ms"}
-        self.assertIn(text, notes_of(run(self.FEDAVG, stop, model=Hooked(clip))))
-        self.assertIn(text, notes_of(run(None, {"run.steps": 5}, model=PLAIN, rule=DeltaAtRoundEnd)))
-        self.assertEqual(notes_of(run(None, {"run.steps": 5}, model=PLAIN, rule=Delta)), "")
 
     def test_a_hook_that_is_assigned_to_a_model_is_called_on_each_copy(self):
         def count(self, context):

@@ -171,7 +171,7 @@ class SameProtocol(unittest.TestCase):
 
         plain, keyed = (quadratic({**CHURN, **keys}, rule=Halfway) for keys in ({}, {"algorithm.period": 4}))
         self.assertTrue(plain.steps.consensus_distance.equals(keyed.steps.consensus_distance))
-        self.assertIn("cuts round 1 short at step 6", "\n".join(keyed.notes))
+        self.assertEqual(list(keyed.steps.set_index("step")["round"][[4, 6, 10, 16]]), [1, 2, 3, 5])
 
     def test_a_key_that_only_changes_the_traffic_says_so(self):
         keys = {"algorithm": {"kind": "local_sgd", "exact": True, "weights": "samples"}, "run.steps": 20}
