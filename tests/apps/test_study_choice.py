@@ -123,11 +123,6 @@ class Schedules(ChoiceTest):
             self.assertGreater(controlled["distance"], free["distance"] / 2)
             self.assertIn(f"leaves {controlled['distance'] / free['distance']:.2g} of", " ".join(answer["summary"]))
 
-    def test_a_random_graph_gets_a_caveat_instead_of_advice_that_needs_axes(self):
-        answer = self.study({"topology.family": "random_matching"}, "--phases", 1)
-        self.assertIn("All seeds use the same random graph", " ".join(answer["caveats"]))
-        self.assertNotIn("topology.seed", self.done.stderr)
-
 
 class AgainstDdp(ChoiceTest):
     def test_buckets_let_ddp_hide_an_all_reduce_that_gossip_would_beat(self):

@@ -221,15 +221,21 @@ BOOST_AUTO_TEST_CASE(the_training_split_is_evaluated_on_a_fixed_choice) {
   }()));
 }
 
-BOOST_AUTO_TEST_CASE(the_test_split_is_evaluated_on_its_first_samples) {
+BOOST_AUTO_TEST_CASE(limits_on_the_test_split_select_random_subsets) {
   Fixture f(kCases[1]);
   f.config.test_samples_evaluated = 70;
-  const TorchLearner learner(f.config, f.data);
-  BOOST_TEST(learner.evaluation_parts(sim::Split::kTest) == 2);
-  const auto last = learner.samples().evaluation_samples(sim::Split::kTest, 1);
-  BOOST_TEST(last.size() == 20U);
-  BOOST_TEST(last.front() == 50);
-  BOOST_TEST(last.back() == 69);
+  const SamplePlan plan(f.config, partition_input(f.config, f.data),
+                        {.test = 1000, .translated = 50});
+  BOOST_TEST(plan.evaluation_parts(sim::Split::kTest) == 2);
+  const auto translated = plan.evaluation_samples(sim::Split::kTest, 0);
+  auto all = plan.evaluation_samples(sim::Split::kTest, 1);
+  all.insert(all.end(), translated.begin(), translated.end());
+  std::ranges::sort(all);
+  BOOST_TEST((all == evaluated_test_samples(1000, 70)));
+  BOOST_TEST((translated == evaluated_test_samples(1000, 50)));
+  // 50 random samples miss a given quarter with a probability below 0.75⁵⁰, or 6e-7.
+  BOOST_TEST((translated.front() < 250 && translated.back() >= 750));
+  BOOST_TEST((evaluated_test_samples(3, 70) == std::vector<std::int64_t>{0, 1, 2}));
 }
 
 BOOST_AUTO_TEST_CASE(a_diverged_point_gives_a_loss_that_isnt_finite_and_no_error) {

@@ -54,7 +54,12 @@ def margin(logits, targets):
 MODEL = Model()
 SCENARIO = {
     "topology": {"family": "complete", "nodes": 2},
-    "cluster": {"clients": CLIENTS, "step_time": ["1 ms", "3 ms"], "client_state": {"tensors": ["head.*"]}},
+    "cluster": {
+        "clients": CLIENTS,
+        "step_time": "1 ms",
+        "stragglers": {"kind": "slowdown", "fraction": 0.5, "factor": 3},
+        "client_state": {"tensors": ["head.*"]},
+    },
     "workload": {"batch_size": 6},
     "optimizer": {"learning_rate": RATE},
     "algorithm": {"kind": "fedavg", "period": PERIOD},

@@ -213,15 +213,31 @@ class Values(unittest.TestCase):
         notes = " ".join(run(SERVER, {"cluster.step_time": "1 s", "cluster.network.latency": "1 s"})[1])
         self.assertIn("cluster.step_time, cluster.network.latency have no effect", notes)
 
-    def test_keys_of_nodes_get_a_note_if_clients_are_sampled(self) -> None:
+    def test_speeds_of_nodes_are_rejected_if_clients_are_sampled(self) -> None:
+        rates = ["1 MB/s", "1 MB/s", "1 MB/s", "2 MB/s"]
         for key, value in {
-            "cluster.stragglers": {"kind": "slowdown", "fraction": 0.25, "factor": 10},
             "cluster.step_time": ["1 s", "1 s", "1 s", "2 s"],
-            "cluster.network.upload": ["1 MB/s", "1 MB/s", "1 MB/s", "2 MB/s"],
+            "cluster.device": ["v100-sxm2-16gb"] * 3 + ["rtx-4090"],
+            "cluster.network.port": rates,
+            "cluster.network.upload": rates,
         }.items():
-            for clients in (CLIENTS, NODES):
-                notes = run(PEERS, {SPEEDS: None, "cluster.clients": clients, key: value})[1]
-                self.assertEqual(any(f"{key} belongs to the nodes" in one for one in notes), clients > NODES)
+            keys = {SPEEDS: None, "cluster.network.sharing": "flows", key: value}
+            run(PEERS, {**keys, "cluster.clients": NODES})
+            with self.subTest(key), self.assertRaisesRegex(consim.InputError, f"{key}: differs between.*{SPEEDS}"):
+                run(PEERS, keys)
+
+    def test_stragglers_are_clients(self) -> None:
+        keys = {SPEEDS: None, "cluster.step_time": "1 s", "cluster.message_size": "0 B"}
+        keys["cluster.network.latency"] = "0 s"
+        fast = rounds_of(PEERS, keys)[1]
+        clients, times = rounds_of(PEERS, {**keys, "cluster.stragglers": {"kind": "nodes", "slow": {"1": 3, "17": 5}}})
+        factors = numpy.select([clients == 1, clients == 17], [3, 5], 1).max(1)
+        self.assertEqual(set(factors), {1, 3, 5})
+        assert_allclose(times - fast, PERIOD * (factors - 1), atol=ROUNDING)
+        # Each client runs once in five rounds, so the one straggler among 20 clients slows down one of them.
+        keys["cluster.participants"] = numpy.arange(CLIENTS).reshape(-1, NODES).tolist()
+        times = rounds_of(PEERS, {**keys, "cluster.stragglers": {"kind": "slowdown", "fraction": 0.05, "factor": 2}})[1]
+        assert_allclose(sorted((times - fast)[:5]), [0, 0, 0, 0, PERIOD], atol=ROUNDING)
 
     def test_what_cannot_be_modeled_is_rejected(self) -> None:
         for keys, message in (

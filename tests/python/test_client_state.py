@@ -45,7 +45,12 @@ PLAIN, REMEMBERING = Model(), Model(remembers=True)
 PRIVATE = ["norm.*", "head.bias"]
 SCENARIO = {
     "topology": {"family": "complete", "nodes": 2},
-    "cluster": {"clients": len(SIZES), "step_time": ["1 ms", "3 ms"], "client_state": {"tensors": PRIVATE}},
+    "cluster": {
+        "clients": len(SIZES),
+        "step_time": "1 ms",
+        "stragglers": {"kind": "slowdown", "fraction": 0.5, "factor": 3},
+        "client_state": {"tensors": PRIVATE},
+    },
     "workload": {"batch_size": max(SIZES)},
     "optimizer": {"learning_rate": RATE},
     "algorithm": {"kind": "fedavg", "period": PERIOD, "weights": "samples", "average_buffers": True},

@@ -39,10 +39,10 @@ def outage(start: str) -> Keys:
 
 # The key, an idle value, a similar value that acts, and the other settings of all three runs.
 IDLE: list[tuple[str, Any, Any, Keys]] = [
-    ("cluster.stragglers", kind("slowdown", fraction=0.12, factor=9), kind("slowdown", fraction=0.13, factor=9), {}),
+    ("cluster.stragglers", kind("slowdown", fraction=0, factor=9), kind("slowdown", fraction=0.13, factor=9), {}),
     ("cluster.stragglers", kind("slowdown", fraction=1, factor=1), kind("slowdown", fraction=1, factor=2), {}),
     ("cluster.stragglers", kind("nodes", slow={"3": 1}), kind("nodes", slow={"3": 2}), {}),
-    ("cluster.members", kind("random", late=0.12), kind("random", late=0.13), {}),
+    ("cluster.members", kind("random", late=0), kind("random", late=0.13), {}),
     ("cluster.members", kind("random"), kind("random", leaving=0.25), {}),
     ("cluster.members", kind("scheduled", list=[{"node": 1}]), kind("scheduled", list=[{"node": 1, "until": 7}]), {}),
     ("cluster.attackers", kind("noise", fraction=0), kind("noise", fraction=0.25), {}),
@@ -106,6 +106,16 @@ class IdleValues(unittest.TestCase):
                 self.assertRegex(run({**others, key: idle})[1], rf"{name}\S* has no effect, since")
                 if acting is not None:
                     self.assertNotIn("no effect", run({**others, key: acting})[1])
+
+    def test_a_fraction_that_rounds_to_no_node_is_rejected(self) -> None:
+        for key, value in {
+            "cluster.stragglers.fraction": kind("slowdown", fraction=0.12, factor=9),
+            "cluster.attackers.fraction": kind("noise", fraction=0.12),
+            "cluster.members.late": kind("random", late=0.12, leaving=0.25),
+            "cluster.members.leaving": kind("random", late=0.25, leaving=0.12),
+        }.items():
+            with self.subTest(key), self.assertRaisesRegex(consim.InputError, f"{key}: 0.12 of 4 nodes rounds to no"):
+                run({key.rpartition(".")[0]: value})
 
     def test_a_length_beyond_the_run_gets_a_note(self) -> None:
         for key, longest in {

@@ -50,6 +50,31 @@ class InFolder(unittest.TestCase):
         return done.stdout + done.stderr
 
 
+class DefaultLink(InFolder):
+    def test_only_a_link_that_the_user_names_caps_a_fabric(self) -> None:
+        regions = {"kind": "regions", "bandwidth": [["", "10 GB/s"], ["10 GB/s", ""]]}
+        file = {"kind": "file", "path": self.write(links("bandwidth", "10 GB/s", ("a,b",)))}
+        stored = self.folder / "r.h5"
+        for fabric in ({"fabric": regions}, {"fabric": file, "port": "10 GB/s"}):
+            network = {"sharing": "flows", "collective": "ring", **fabric}
+            scenario = {
+                "topology": {"family": "ring", "nodes": 2},
+                "workload": {"dataset": "quadratic"},
+                "run": {"steps": 1, "timing_only": True},
+                "cluster": {"step_time": "1 ms", "message_size": "1 GB", "network": network},
+            }
+            consim.run(scenario, set={"cluster.network.latency": "1 s"}, output=stored, overwrite=True)
+            for source, keys, seconds in (
+                (scenario, {}, 30e-6 + 0.1),
+                (stored, {}, 1 + 0.1),
+                (scenario, {"cluster.network.link": "ethernet-10g"}, 30e-6 + 1 / 1.15),
+                (stored, {"cluster.network.bandwidth": "2 GB/s"}, 1 + 0.5),
+            ):
+                with self.subTest(fabric=fabric, keys=keys, source=type(source)):
+                    found = consim.run(source, set=keys).simulated_seconds
+                    self.assertAlmostEqual(found, 1e-3 + seconds, delta=NANOSECONDS)
+
+
 class FabricFiles(InFolder):
     def read(self, text: str, name: str = "f.csv") -> tuple[float, str]:
         return self.step({"kind": "file", "path": self.write(text, name)})

@@ -159,6 +159,22 @@ class LocalTest(unittest.TestCase):
         model.load_state_dict(result.state_dict())
         self.assertAlmostEqual(result.evaluations.test_loss.iloc[-1], F.cross_entropy(model(X), Y).item(), 6)
 
+    def test_a_limit_selects_the_same_random_samples_of_each_test_set_for_all_seeds(self):
+        def position(outputs, targets):
+            return targets.double().mean()
+
+        sets = [(torch.zeros(1000, 8), torch.arange(1000) // 500 + node % 2) for node in range(4)]
+        found = [
+            run(train=SETS, local_test=sets, metrics={"label": position}, set={"run.local_samples": 200, "seed": seed})
+            .evaluations[["local_test_label_min", "local_test_label_max"]]
+            .values[-1]
+            .tolist()
+            for seed in (1, 2)
+        ]
+        self.assertEqual(found[0], found[1])
+        self.assertAlmostEqual(found[0][0], 0.5, delta=0.1)  # three standard errors
+        self.assertAlmostEqual(found[0][1], found[0][0] + 1)
+
     def test_a_sampled_client_is_scored_on_its_own_test_set(self):
         def client(index):
             return X[:4], torch.full((4,), index)
@@ -207,7 +223,6 @@ class Mistakes(unittest.TestCase):
         for text, keys in {
             "workload.partition has no effect": {"workload.partition": {"kind": "shards"}},
             "workload.train_samples has no effect": {"workload.train_samples": 32},
-            "only the first run.local_samples = 10": {"run.local_samples": 10},
             "local_test has no effect": {"run.evaluate_local_models": "never"},
         }.items():
             with self.subTest(text), self.assertRaisesRegex(UserWarning, text):

@@ -197,6 +197,19 @@ def test_stragglers_and_byzantine_nodes_are_drawn_among_the_workers(seed):
         assert numpy.isnan(file["node_evaluations/distance"][-1]).sum() == 2  # the server, and one worker
 
 
+@pytest.mark.parametrize(
+    ("key", "value", "message"),
+    [
+        ("stragglers", {"kind": "nodes", "slow": {"2": 10}}, "node 2 is a server"),
+        ("stragglers", {"kind": "slowdown", "fraction": 0.15, "factor": 3}, "0.15 of 3 nodes rounds to no node"),
+        ("attackers", {"kind": "noise", "fraction": 0.15}, "0.15 of 3 nodes rounds to no node"),
+    ],
+)
+def test_a_fault_that_selects_no_worker_is_rejected(key, value, message):
+    with pytest.raises(consim.InputError, match=message):
+        run(protocols.AsyncSgd(2), {f"cluster.{key}": value})
+
+
 def test_a_list_of_shards_has_none_for_a_server():
     shards = list(zip(X.split(24), DATA[1].split(24)))
     assert consim.run(**{**task(), "train": shards[:3]}, rule=protocols.AsyncSgd).status == "complete"

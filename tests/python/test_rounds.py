@@ -114,7 +114,8 @@ class SameProtocol(unittest.TestCase):
                 near = [(i - 1) % 4, i, (i + 1) % 4]
                 model.load_state_dict({key: mean({cohort[j]: states[j][key] for j in near}) for key in states[0]})
         keys.update({**PUBLISHED, "algorithm.kind": "local_sgd", "algorithm.optimizer_state": "client"})
-        keys.update({"output.models": "all", "cluster.step_time": ["1 ms", "9 ms", "1 ms", "3 ms"]})
+        keys.update({"output.models": "all", "cluster.step_time": "1 ms"})
+        keys["cluster.stragglers"] = {"kind": "slowdown", "fraction": 0.5, "factor": 9}
         task = {"model": NORMED, "loss": F.cross_entropy, "train": (federation.X, federation.Y)}
         task.update(test=task["train"], partition=federation.SHARDS)
         with warnings.catch_warnings():

@@ -1,4 +1,4 @@
-"""Each seed has its own initial model and graph, or the sweep says that it doesn't."""
+"""Each seed has its own graph and initial model, or the sweep says that the model is the same."""
 
 import concurrent.futures
 import contextlib
@@ -137,12 +137,22 @@ class Seeds(unittest.TestCase):
         with self.assertRaisesRegex(consim.InputError, "different weights for the same seed"):
             self.sweep(model=drawn, **TASK)
 
-    def test_one_random_graph_for_several_seeds_is_reported(self):
-        graph = {"family": "random_regular", "nodes": 6, "degree": 3}
-        scenario = {"topology": graph, "workload": {"dataset": "quadratic"}, "run": {"steps": 2}}
-        (note,) = self.sweep("one", scenario)[1]
-        self.assertIn("all seeds use the same random graph", note)
-        self.assertEqual(self.sweep("two", scenario, {"seed": [1, 2], "topology.seed": [1, 2]})[1], [])
+    def test_each_seed_has_its_own_random_graph_unless_the_topology_has_a_seed(self):
+        graph = {"family": "random_regular", "nodes": 12, "degree": 3}
+        scenario = {"topology": graph, "workload": {"dataset": "quadratic", "heterogeneity": 1.0}, "run": {"steps": 4}}
+        done, notes = self.sweep("graphs", scenario)
+        self.assertEqual((notes, len(consim.table(self.folder / "graphs"))), ([], 1))
+        second, third = done.results.values()
+
+        def trajectory(source, keys):
+            return consim.run(source, set=keys).summary["trajectory_hash"]
+
+        expected = trajectory(scenario, {"seed": 3, "topology.seed": 3})
+        self.assertEqual(third.summary["trajectory_hash"], expected)
+        self.assertEqual(trajectory(second.path, {"seed": 3}), expected)
+        self.assertNotEqual(trajectory(scenario, {"seed": 3, "topology.seed": 1}), expected)
+        own, following = ({"seed": 3, "phase": [{"topology": one}]} for one in ({**graph, "seed": 3}, graph))
+        self.assertEqual(trajectory(scenario, own), trajectory(scenario, following))
 
     def test_a_function_must_return_a_model_without_arguments(self):
         for text, model in {"it returned NoneType": lambda: None, "missing a required argument": lambda x: x}.items():

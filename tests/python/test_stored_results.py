@@ -65,24 +65,17 @@ class StoredResults(unittest.TestCase):
         with self.assertRaisesRegex(consim.InputError, "its subfolders do.*all/ring"):
             consim.table("all")
 
-    def test_scores_from_the_start_of_a_sorted_test_set_are_reported(self):
-        x, mixed = torch.zeros(3000, 2), torch.arange(3000) % 3
-        never = {"run.evaluate_local_models": "never"}
-        for labels, keys, expected in (
-            (mixed.sort().values, {}, ["run.local_samples: the first 1000 test samples have only 1"]),
-            (mixed.sort().values, {**never, "run.test_samples_evaluated": 2000},
-             ["run.test_samples_evaluated: the first 2000 test samples have only 2"]),
-            (mixed.sort().values, never, []),
-            (mixed, {}, []),
-            (mixed, {"run.local_samples": 2}, []),  # a random sample of this size misses a class too
-        ):
-            numpy.savez("data.npz", x_train=x[:256], y_train=mixed[:256], x_test=x, y_test=labels)
-            custom = {"model": torch.nn.Linear(2, 3), "loss": torch.nn.CrossEntropyLoss()}
-            custom.update(train=(x[:256], mixed[:256]), test=(x, labels), set=keys)
-            built_in = {"set": {"workload": {"dataset": "arrays", "file": "data.npz", "model": "mlp"}, **keys}}
-            for arguments in (custom, built_in):
-                notes = with_warnings(consim.run, RING, **arguments)[0].notes
-                self.assertEqual([one.partition(" of the 3 classes")[0] for one in notes if "classes" in one], expected)
+    def test_a_subset_of_a_sorted_test_set_represents_all_of_it(self):
+        x, labels = torch.ones(3000, 2), torch.arange(3000) // 1000
+        numpy.savez("data.npz", x_train=x[::10], y_train=labels[::10], x_test=x, y_test=labels)
+        custom = {"model": torch.nn.Linear(2, 3), "loss": torch.nn.CrossEntropyLoss()}
+        keys = {"run.test_samples_evaluated": 900}
+        custom.update(train=(x[::10], labels[::10]), test=(x, labels), set=keys)
+        built_in = {"set": {"workload": {"dataset": "arrays", "file": "data.npz", "model": "mlp"}, **keys}}
+        for arguments in (custom, built_in):
+            last = consim.run(RING, **arguments).evaluations.iloc[-1]
+            # All inputs are equal, so a model is right for one class. The standard error is below 0.014.
+            numpy.testing.assert_allclose([last.test_accuracy, last.local_test_accuracy_max], 1 / 3, atol=0.05)
 
     def test_a_run_in_two_sweeps_counts_once_as_in_the_command(self):
         consim.sweep(QUADRATIC, axes={"seed": [1, 2]}, output_dir="a")

@@ -198,6 +198,26 @@ class Models(unittest.TestCase):
         with self.assertRaisesRegex(consim.InputError, "meta device, which requires run.timing_only"):
             timed_run(meta, keys={"run.timing_only": False})
 
+    def test_the_simulated_precision_is_that_of_the_training_and_convolutions_use_tf32(self):
+        device = {"description": "limited by arithmetic", "sources": ["made up"], "memory_bandwidth": "1e9 GB/s"}
+        device["peak_fp32"] = "1 MFLOP/s"
+        tensor_cores = {**device, "peak_tf32": "2 MFLOP/s", "peak_half": "4 MFLOP/s"}
+        linear = nn.Linear(8, 64, bias=False)
+        convolution = nn.Sequential(nn.Unflatten(1, (8, 1)), nn.Conv1d(8, 64, 1, bias=False), nn.Flatten())
+        flop = 2 * 2 * 2 * 8 * 8 * 64  # two steps, each with a forward product and one for the weights' gradient
+        for model, profile, keys, speedup in (
+            (linear, tensor_cores, {}, 1),
+            (convolution, tensor_cores, {}, 2),
+            (linear, tensor_cores, {"workload.precision": "bfloat16"}, 4),
+            (convolution, device, {"workload.precision": "bfloat16"}, 1),
+        ):
+            with self.subTest(model=model, keys=keys):
+                auto, float32 = (
+                    timed_run(model, keys={**keys, "cluster": {"device": profile, **more}}).simulated_seconds
+                    for more in ({}, {"precision": "float32"})
+                )
+                assert_allclose(float32 - auto, flop / 1e6 * (1 - 1 / speedup), atol=1e-8)  # nanoseconds
+
     def test_seven_billion_parameters_run_at_a_plausible_fraction_of_the_peak(self):
         with torch.device("meta"):
             model = nn.Sequential(*(nn.Linear(a, b) for a, b in [(8, 8192), *[(8192, 8192)] * 104, (8192, 2)]))

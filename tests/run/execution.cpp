@@ -247,7 +247,7 @@ BOOST_AUTO_TEST_CASE(after_an_all_reduce_every_nodes_model_is_as_good_as_the_ave
   }
 }
 
-BOOST_AUTO_TEST_CASE(nodes_own_models_are_evaluated_on_the_first_samples_when_the_key_says) {
+BOOST_AUTO_TEST_CASE(nodes_own_models_are_evaluated_on_a_subset_when_the_key_says) {
   const auto at_the_end = result_of({"run.local_samples=7"}).evaluations;
   BOOST_TEST(std::isnan(at_the_end.at(1).local_test_accuracy_mean));
   const double sevenths = 7 * at_the_end.at(2).local_test_accuracy_max;

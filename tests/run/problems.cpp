@@ -77,7 +77,7 @@ const Change kChanges[] = {
     {{"cluster.stragglers={ kind = 'slowdown', fraction = 0.25, factor = 1000 }"}},
     {{"cluster.stragglers={ kind = 'slowdown', fraction = 0.25, factor = 1000.001 }"},
      "cluster.stragglers.factor: a step of a straggler takes 1000 h"},
-    {{"cluster.stragglers={ kind = 'slowdown', fraction = 0.1, factor = 1000.001 }"}},
+    {{"cluster.stragglers={ kind = 'slowdown', fraction = 0, factor = 1000.001 }"}},
     // 2(n − 1) = 6 exchanges of a latency and 0.25 GB at 1 GB/s: 1.5 s of transfers in all.
     {{ALLREDUCE, "cluster.network.latency='599999 s'"}},
     {{ALLREDUCE, "cluster.network.latency='600000 s'"},

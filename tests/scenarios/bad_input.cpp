@@ -320,7 +320,7 @@ const WrongKeys kContradictions[] = {
     {RING QUADRATIC "[cluster]\nprecision = 'tf32'",
      "f.toml:7:13: cluster.precision: is not supported by the profile of the device "
      "\"v100-sxm2-16gb\"; expected "
-     "\"float32\", or a device whose profile has a peak throughput for this precision"},
+     "\"auto\", or a device whose profile has a peak throughput for this precision"},
     {RING QUADRATIC "[cluster]\nstragglers = { kind = 'nodes', slow = { 4 = 2, x = 3 } }",
      "f.toml:7:48: cluster.stragglers.slow.x: the key isn't a node index; expected 0, 1, …"},
     {RING QUADRATIC

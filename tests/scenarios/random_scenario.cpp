@@ -1,5 +1,7 @@
 #include "tests/scenarios/random_scenario.h"
 
+#include <algorithm>
+
 #include "sim/cluster/nodes/profiles.h"
 #include "tests/scenarios/random_draws.h"
 
@@ -82,7 +84,7 @@ ClusterConfig cluster(int nodes) {
       cluster.step_time && !std::holds_alternative<sim::Constant>(cluster.step_time->spread);
   if (!drawn) cluster.jitter = jitter();
   if (coin()) cluster.message_size = base::Bytes{whole(0, 1 << 30)};
-  if (coin()) cluster.stragglers = sim::Slowdown{fraction(), 1 + fraction()};
+  if (coin()) cluster.stragglers = sim::Slowdown{std::max(fraction(), 1.0 / nodes), 1 + fraction()};
   if (coin()) cluster.stragglers = sim::SlowNodes{{{0, 1 + fraction()}, {nodes - 1, 5}}};
   if (cluster.step_time)
     cluster.precision = sim::Precision::kMixed;  // else devices have to know it

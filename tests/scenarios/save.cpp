@@ -247,7 +247,7 @@ mixing = "metropolis"
 
 [cluster]
 device = "v100-sxm2-16gb"
-precision = "float32"
+precision = "auto"
 # step_time: modeled from counted work and device
 # message_size: all parameters
 jitter = { kind = "none" }
@@ -261,7 +261,7 @@ participants = []
 client_state = { tensors = [] }
 
 [cluster.network]
-link = "ethernet-10g"
+link = "auto"
 # latency: from the link profile
 # bandwidth: from the link profile
 sharing = "nic"

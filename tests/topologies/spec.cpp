@@ -78,8 +78,22 @@ BOOST_AUTO_TEST_CASE(the_text_of_a_spec_is_its_shortest_form) {
              "star:nodes=8,mixing=uniform");
   BOOST_TEST(to_string(parse_topology_spec("torus:sides=2x2x2,periodic=false")) ==
              "torus:nodes=8,sides=2x2x2,periodic=false");
-  BOOST_TEST(to_string(parse_topology_spec("erdos_renyi:n=8,probability=1e-1,seed=1")) ==
+  BOOST_TEST(to_string(parse_topology_spec("erdos_renyi:n=8,probability=1e-1,seed=run")) ==
              "erdos_renyi:nodes=8,probability=0.1");
+}
+
+BOOST_AUTO_TEST_CASE(a_random_graph_takes_the_seed_of_the_run_unless_it_has_one) {
+  for (const auto& [text, expected] : std::initializer_list<std::pair<const char*, const char*>>{
+           {"ring:n=8", "ring:n=8"},
+           {"equidyn:n=8", "equidyn:n=8,seed=5"},
+           {"equidyn:n=8,seed=1", "equidyn:n=8,seed=1"},
+           {"matcha:graph=random_regular:n=8,degree=4,budget=0.5",
+            "matcha:graph=random_regular:n=8,degree=4,seed=5,budget=0.5,seed=5"},
+           {"alternating:graphs=equidyn:n=8+equidyn:n=8,seed=2",
+            "alternating:seed=5,graphs=equidyn:n=8,seed=5+equidyn:n=8,seed=2"},
+           {"alternating:seed=1,graphs=equidyn:n=8",
+            "alternating:seed=1,graphs=equidyn:n=8,seed=1"}})
+    BOOST_TEST((with_seed(parse_topology_spec(text), 5) == parse_topology_spec(expected)), text);
 }
 
 BOOST_DATA_TEST_CASE(text_and_table_give_the_spec_back,
@@ -218,7 +232,7 @@ const Wrong kWrong[] = {
      "degree: found 1 with nodes = 1; expected a degree below the number of nodes"},
     {"random_regular:n=5,degree=3",
      "degree: found 5 nodes of degree 3; nodes · degree must be even"},
-    {"random_regular:n=4,degree=2,seed=-1", "seed: found -1; expected an integer >= 0"},
+    {"random_regular:n=4,degree=2,seed=-1", "seed: found -1; expected an integer >= 0, or \"run\""},
     {"erdos_renyi:n=4", "probability: missing; expected a number in [0, 1]"},
     {"erdos_renyi:n=4,probability=1.5", "probability: found 1.5; expected a number in [0, 1]"},
     {"erdos_renyi:n=4,probability=nan", "probability: found nan; expected a number in [0, 1]"},
