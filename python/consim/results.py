@@ -469,7 +469,7 @@ def _columns(file: h5py.File, name: str) -> tuple[list[str], dict[str, Any]]:
     if name not in tables:
         return tables, {}
     table, rows = file[name], _whole_rows(file[name])
-    columns = {key: _decoded(table[key][:rows]) for key in _engine.columns[name] if key in table}
+    columns = {key: _readable(table[key])[:rows] for key in _engine.columns[name] if key in table}
     if (group := {"steps": "step_values", "evaluations": "evaluation_values"}.get(name)) and group in file:
         columns = {**columns, **_step_values(file[group], columns["step"]), **columns}
     if name == "clients" and "local_test" in columns:
@@ -484,9 +484,9 @@ def _columns(file: h5py.File, name: str) -> tuple[list[str], dict[str, Any]]:
     return tables, columns
 
 
-def _decoded(values: Any) -> Any:
-    """Converts an array of text, which h5py reads as bytes, to strings."""
-    return numpy.char.decode(values, "utf-8", "replace") if values.dtype.kind == "S" else values
+def _readable(column: h5py.Dataset) -> Any:
+    """Returns the column, or a view that reads its text as strings instead of bytes."""
+    return column.asstr("utf-8", "replace") if h5py.check_string_dtype(column.dtype) else column
 
 
 def _step_values(table: h5py.Group, steps: numpy.ndarray) -> dict[str, numpy.ndarray]:

@@ -277,11 +277,18 @@ class Messages(unittest.TestCase):
             def forward(self, x):
                 return self.layers[0](x)
 
+        class Growing(nn.Module):
+            def forward(self, x):
+                if not hasattr(self, "late"):
+                    self.late = Linear()
+                return self.late(x)
+
+        self.assert_rejected(with_layer(Growing), r"0\.2\.late.* was created during training")
         self.assert_rejected(with_layer(Replacing), r"replaces or resizes the parameter 0\.2\.bias")
         case = with_layer(Unfreezing)
         case.model[0][2].bias.requires_grad_(False)
         self.assert_rejected(case, r"unfreezes 0\.2\.bias")
-        self.assert_noted(with_layer(Unregistered), r"0\.2\.layers\.0\.weight gets a gradient but isn't trained")
+        self.assert_rejected(with_layer(Unregistered), r"0\.2\.layers\.0\.weight gets a gradient but isn't trained")
         self.assert_rejected(with_layer(lambda: nn.LazyLinear(8)), "call the model once")
 
     def test_a_generator_that_steps_advance_is_rejected(self):

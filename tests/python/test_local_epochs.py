@@ -158,7 +158,7 @@ class Time(unittest.TestCase):
         # Times are exact integers until they are converted to float64 seconds.
         numpy.testing.assert_allclose(nodes.compute_seconds, steps.sum(0) / 1000, rtol=1e-12)
         path = result.table("critical_path")
-        self.assertEqual(path.duration_ns[path.cause == b"compute"].sum(), steps.max(1).sum() * 10**6)
+        self.assertEqual(path.duration_ns[path.cause == "compute"].sum(), steps.max(1).sum() * 10**6)
 
     def test_timing_only_and_what_if_skip_the_same_steps(self):
         trained = run({"algorithm.average_buffers": False, "cluster.network.latency": "1 ms"})
@@ -197,11 +197,15 @@ class Keys(unittest.TestCase):
             with self.subTest(message), self.assertRaisesRegex(consim.InputError, message):
                 run(keys)
 
-    def test_notes_name_an_evaluation_within_a_round_and_a_loader_that_drops_its_last_batch(self):
+    def test_a_note_names_an_evaluation_within_a_round(self):
         self.assertEqual([note for note in run().notes if "round" in note], [])
         self.assertIn("multiples of local_epochs, 2", " ".join(run({"run.evaluate_every_epochs": 1}).notes))
+
+    def test_a_loader_that_drops_its_last_batch_needs_the_key(self):
         loaders = [torch.utils.data.DataLoader([*zip(X[one], Y[one])], BATCH, drop_last=True) for one in SHARDS]
-        self.assertIn("set algorithm.drop_last", " ".join(run(train=loaders, partition=None).notes))
+        self.assertRaisesRegex(consim.InputError, "set algorithm.drop_last", run, train=loaders, partition=None)
+        keys = {"algorithm.drop_last": True}
+        self.assertEqual(run(keys, train=loaders, partition=None).status, "complete")
 
     def test_the_stored_scenario_has_no_period(self):
         self.assertIn("# period: follows from local_epochs", run().scenario_text())

@@ -1,6 +1,7 @@
 """A dataset for each node or client, partition=, and local_test=."""
 
 import copy
+import pathlib
 import tempfile
 import unittest
 import warnings
@@ -193,6 +194,52 @@ class LocalTest(unittest.TestCase):
             result = consim.run(SCENARIO, **task, metrics={"label": label}, set=keys)
         clients = [one for one in last if one is not None][-4:]
         self.assertEqual(result.evaluations.local_test_label_mean.iloc[-1], sum(clients) / 4)
+
+
+class LoaderBatchSize(unittest.TestCase):
+    """The oracle is the run whose scenario names the batch size. The default of 32 would exceed a node's samples."""
+
+    UNSIZED = {**SCENARIO, "workload": {}}
+    WHOLE = data.TensorDataset(X, Y)
+
+    def test_each_node_takes_the_batch_size_of_the_loaders(self):
+        for name, (loaders, datasets, keys) in {
+            "one": (data.DataLoader(self.WHOLE, 4), self.WHOLE, {"workload.train_samples": 48}),
+            "a list": ([SETS[0], *(data.DataLoader(one, 4) for one in SETS[1:])], SETS, {}),
+            "a function": (lambda node: data.DataLoader(SETS[node], 4), SETS, {}),
+        }.items():
+            with self.subTest(name):
+                result = consim.run(self.UNSIZED, **TASK, train=loaders, set=keys, threads=1)
+                expected = run(train=datasets, set=keys).state_dict()
+                torch.testing.assert_close(result.state_dict(), expected, rtol=0, atol=0)
+                self.assertIn("\nbatch_size = 4\n", result.scenario_text())
+                self.assertEqual(result.notes, [])
+
+    def test_plans_and_generated_scenarios_have_it(self):
+        learnable = data.TensorDataset(X, MODEL(X).argmax(1))  # a comparison needs more than chance accuracy
+        task = {**TASK, "train": data.DataLoader(learnable, 4), "test": learnable}
+        self.assertEqual(consim.validate(self.UNSIZED, **task)["workload"]["batch_size"], 4)
+        few = {"seeds": 2, "threads": 1}
+        calls = {
+            consim.sweep: {"axes": {"seed": [1]}},
+            consim.study: {**few, "fractions": [0.5]},
+            consim.compare: {**few, "arms": {"ddp": {}}, "defaults": False, "lengths": [1], "rates": [0.1]},
+        }
+        for function, arguments in calls.items():
+            with self.subTest(function.__name__), tempfile.TemporaryDirectory() as folder, warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                function(self.UNSIZED, **task, **arguments, output_dir=folder)
+                texts = [consim.open_result(one).scenario_text() for one in pathlib.Path(folder).rglob("*.h5")]
+                self.assertEqual({"\nbatch_size = 4\n" in one for one in texts}, {True})
+
+    def test_a_conflict_is_rejected(self):
+        for text, arguments in {
+            "found 4, but the DataLoader of train has a batch_size of 8": {"train": data.DataLoader(self.WHOLE, 8)},
+            "found 32, but": {"train": [data.DataLoader(one, 4) for one in SETS], "set": {"workload.batch_size": 32}},
+            "batch sizes from 2 to 5": {"train": lambda node: data.DataLoader(SETS[node], 2 + node)},
+        }.items():
+            with self.subTest(text), self.assertRaisesRegex(consim.InputError, text):
+                run(**arguments)
 
 
 class Mistakes(unittest.TestCase):

@@ -220,8 +220,18 @@ class Guarantees(unittest.TestCase):
 
 class Mistakes(unittest.TestCase):
     def test_wrong_arguments_are_rejected_with_the_cause(self):
+        class ScheduleFree(torch.optim.SGD):
+            def eval(self):
+                raise AssertionError
+
+        def initializing(model):
+            return adam([nn.init.ones_(one) for one in model.parameters()])
+
         adam, schedulers = torch.optim.Adam, torch.optim.lr_scheduler
         for text, arguments in {
+            "ScheduleFree has a method eval": {"optimizer": lambda model: ScheduleFree(model.parameters(), 0.1)},
+            "lacks 4 trainable parameters": {"optimizer": lambda model: adam(model[0].parameters())},
+            "changes parameters, which would be lost": {"optimizer": initializing},
             "makes one for each node": {"optimizer": adam(MODEL.parameters())},
             "another model": {"optimizer": lambda model: adam(nn.Linear(1, 1).parameters())},
             "returned NoneType": {"optimizer": lambda model: None},
@@ -245,7 +255,6 @@ class Mistakes(unittest.TestCase):
             "optimizer.kind, its hyperparameters have no": {"set": {"optimizer.momentum": 0.5}},
             "doesn't use its lr": {"optimizer": lambda model, lr: torch.optim.Adam(model.parameters())},
             "convert its epochs to steps": {"scheduler": lambda one: torch.optim.lr_scheduler.StepLR(one, 1, 0.01)},
-            "lacks 4 trainable parameters": {"optimizer": lambda model: torch.optim.Adam(model[0].parameters())},
         }.items():
             with self.subTest(text), self.assertRaisesRegex(UserWarning, text):
                 run(**{"optimizer": torch.optim.Adam, **arguments})

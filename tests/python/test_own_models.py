@@ -393,10 +393,10 @@ class Attributes(unittest.TestCase):
         with self.assertWarnsRegex(UserWarning, "changes alpha in the model that you passed"):
             run(model=model, callbacks=[lambda row: setattr(model, "alpha", row["step"])])
 
-    def test_a_view_that_copies_lose_is_named(self):
+    def test_a_view_that_copies_lose_is_rejected(self):
         model = make()
         model.first_row = model.student.weight.detach()[0]
-        with self.assertWarnsRegex(UserWarning, "first_row is a view of a parameter"):
+        with self.assertRaisesRegex(consim.InputError, "first_row is a view of a parameter"):
             run(model=model)
 
     def test_what_cannot_be_saved_is_named(self):

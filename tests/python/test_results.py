@@ -27,6 +27,11 @@ class Results(unittest.TestCase):
     def setUpClass(cls):
         cls.result = train()
 
+    def test_text_is_read_as_strings(self):
+        self.assertEqual(self.result.table("phases").algorithm.tolist(), ["dsgd"])
+        self.assertEqual(self.result.dataset("phases").algorithm.values.tolist(), ["dsgd"])
+        self.assertIn("compute", set(self.result.table("critical_path").cause))
+
     def test_tables_have_the_columns_of_the_file_in_its_order(self):
         with h5py.File(self.result.path) as file:
             self.assertEqual(list(self.result.steps.columns)[:2], ["step", "epoch"])

@@ -1,6 +1,7 @@
 """A model's round hooks run between the update and the message, with every algorithm."""
 
 import copy
+import itertools
 import os
 import pathlib
 import subprocess
@@ -59,6 +60,10 @@ def run(algorithm=None, keys=None, **arguments):
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
         return consim.run(changed(SCENARIO, keys), **{**task, **arguments})
+
+
+def sends_gradients(algorithm):
+    return algorithm["kind"] in ("demo", "allreduce") and algorithm.get("average") != "parameters"
 
 
 def nodes_of(result):
@@ -133,10 +138,6 @@ def pseudo_gradients(x, _):
     return x - 0.7 * (x - local(x, 2)).mean(0), 0
 
 
-def mean_gradient(x, _):
-    return x + clip(-RATE * gradients(x).mean(0)), 0
-
-
 def loop(one_round, rounds):
     x, state = START.repeat(NODES, 1), 0
     for _ in range(rounds):
@@ -154,7 +155,6 @@ LOOPS = [
     ({"kind": "gasloc", **OUTER, "outer_momentum": 0.5}, gasloc),
     ({"kind": "gradient_tracking", "form": "adapt_then_combine"}, tracking),
     ({"kind": "sparseloco", **OUTER, "compression": LOSSLESS}, pseudo_gradients),
-    ({"kind": "allreduce", "average": "gradients"}, mean_gradient),
 ]
 
 
@@ -232,7 +232,7 @@ class EveryAlgorithm(unittest.TestCase):
 
     def test_a_hook_that_discards_the_update_leaves_the_model_unchanged(self):
         rejected = set()
-        for algorithm in self.algorithms():
+        for algorithm in itertools.filterfalse(sends_gradients, self.algorithms()):
             with self.subTest(algorithm):
                 if (result := self.hooked(algorithm, Hooked(torch.zeros_like))) is None:
                     rejected.add(algorithm["kind"])
@@ -250,7 +250,7 @@ class EveryAlgorithm(unittest.TestCase):
                     torch.testing.assert_close(nodes_of(result), expected, rtol=0, atol=TOLERANCE)
                     self.assertEqual(notes_of(result), "")
 
-    def test_what_either_hook_of_one_node_adds_reaches_the_others_or_gets_a_note(self):
+    def test_what_either_hook_of_one_node_adds_reaches_the_others_or_is_rejected(self):
         def push(self, context):
             self.bias[0] += 4.0 * (context.node == 0)
 
@@ -263,13 +263,15 @@ class EveryAlgorithm(unittest.TestCase):
                 model = copy.deepcopy(PLAIN)
                 setattr(model, name, types.MethodType(push, model))
                 keys = whole.get(algorithm["kind"], {})
+                is_local = sends_gradients(algorithm)
                 with self.subTest(algorithm, hook=name):
+                    if is_local and name == "on_round_end":
+                        self.assertRaisesRegex(consim.InputError, "stay on each node", run, algorithm, model=model)
+                        continue
                     if (result := self.hooked({**algorithm, **keys}, model)) is None:
                         continue
                     moved = (nodes_of(result) - START)[:, 12]  # training alone moves it by less than 0.3
-                    is_local = algorithm["kind"] == "demo" or algorithm.get("average") == "gradients"
                     self.assertGreater(moved[0], 0.5)
-                    self.assertEqual("stays on each node" in notes_of(result), is_local and name == "on_round_end")
                     if not is_local:
                         self.assertGreater(moved[1], 0.5)
 
@@ -288,7 +290,10 @@ class Clipping(unittest.TestCase):
             with self.subTest(rule.__name__):
                 self.assert_loop(result := run(model=Hooked(clip), rule=rule), pseudo_gradients, 2)
                 self.assertEqual(notes_of(result), "")
-        self.assert_loop(run(model=Hooked(clip), rule=MeanGradient), mean_gradient, 1)
+
+    def test_a_change_that_no_message_has_is_rejected(self):
+        self.assertRaisesRegex(consim.InputError, "stay on each node", run, model=Hooked(clip), rule=MeanGradient)
+        self.assertEqual(notes_of(run(model=Hooked(None), rule=MeanGradient)), "")
 
     def test_a_client_with_few_samples_clips_before_it_forms_its_message(self):
         class Clipped(nn.Sequential):
@@ -376,10 +381,11 @@ class Notes(unittest.TestCase):
 
         model = copy.deepcopy(PLAIN)
         model.register_buffer("rounds", torch.zeros(()))
-        model.on_round_end = model.on_round_begin = types.MethodType(count, model)
+        model.on_round_end = types.MethodType(count, model)
         result = run(self.FEDAVG, model=model)
         self.assertEqual((result.state_dict()["rounds"], model.rounds), (3, 0))
-        self.assertIn("on_round_begin; did you mean on_round_start?", notes_of(result))
+        model.on_round_begin = model.on_round_end
+        self.assertRaisesRegex(consim.InputError, "did you mean on_round_start", run, self.FEDAVG, model=model)
 
     def test_trial_calls_that_may_leave_a_trace_name_their_hook(self):
         kept = {}

@@ -338,10 +338,6 @@ class Visibility(unittest.TestCase):
                 assert_state(result.state_dict(), with_vector(MODEL, x).state_dict())
 
     def test_methods_with_the_names_of_hooks_keep_their_own_purpose(self):
-        class Model(nn.Sequential):
-            def on_round_start(self):
-                raise AssertionError
-
         class Helped(Average):
             def on_round_end(self, out):
                 out.apply()
@@ -349,28 +345,32 @@ class Visibility(unittest.TestCase):
             def adapt(self, step, out):
                 self.on_round_end(out)
 
-            def begin_round(self, step, out):
-                raise AssertionError
-
-        result, notes = (
-            run(model=Model(*MODEL), rule=Helped),
-            ("call on_round_start", "call on_round_end", "begin_round is"),
-        )
+        result = run(rule=Helped)
         assert_state(result.state_dict(), run(rule=Average).state_dict())
-        for note in notes:
-            self.assertIn(note, "\n".join(result.notes))
+        self.assertIn("call on_round_end", "\n".join(result.notes))
+
+    def test_a_misspelled_hook_is_rejected(self):
+        def having(name, method=lambda self, context: None, base=nn.Sequential):
+            return type("Own", (base,), {name: method})
+
+        for text, arguments in {
+            "on_round_begin; did you mean on_round_start": {"model": having("on_round_begin")(*MODEL)},
+            "on_rond_end; did you mean on_round_end": {"model": having("on_rond_end", lambda self: None)(*MODEL)},
+            "after_round; did you mean on_round_end": {"model": nn.Sequential(having("after_round")(*MODEL))},
+            "end_round; did you mean on_round_end": {"loss": having("end_round", base=nn.CrossEntropyLoss)()},
+            "on_round_end has no parameter": {"model": having("on_round_end", lambda self: None)(*MODEL)},
+            "begin_round is never called": {"rule": having("begin_round", base=Average)},
+        }.items():
+            with self.subTest(text), self.assertRaisesRegex(consim.InputError, text):
+                run(**{"rule": Average, **arguments})
 
     def test_hooks_that_cannot_run_are_reported(self):
         class Hooked(nn.Sequential):
             def on_round_end(self, context):
                 pass
 
-            def on_round_begin(self, context):
-                raise AssertionError
-
         notes = "\n".join(run({"algorithm.kind": "fedavg", "algorithm.quorum": 0.5}, model=Hooked(*MODEL)).notes)
         self.assertIn("never ends its round", notes)
-        self.assertIn("on_round_begin; did you mean on_round_start?", notes)
         keys = {"algorithm": {"kind": "ad_psgd"}, "cluster": {}, "topology.nodes": len(SIZES), "run": {"steps": 4}}
         with self.assertRaisesRegex(consim.InputError, "no rounds for the model's on_round_start"):
             run(keys, model=Hooked(*MODEL))
@@ -396,8 +396,10 @@ class Visibility(unittest.TestCase):
         def optimizer(model, context):
             return torch.optim.SGD(model.parameters(), 0.05 * 0.5**context.round)
 
-        for state in ("fresh", "client", "node"):
+        def notes(state):
             keys = {"algorithm.optimizer_state": state, "optimizer": {}}
-            notes = "\n".join(run(keys, rule=Average, optimizer=optimizer).notes)
-            self.assertEqual("reads context.round" in notes, state != "fresh")
-            self.assertNotIn("inherits", notes)  # plain SGD has no state
+            return "\n".join(run(keys, rule=Average, optimizer=optimizer).notes)
+
+        self.assertNotRegex(notes("fresh"), "inherits|context.round")
+        for state in ("client", "node"):
+            self.assertRaisesRegex(consim.InputError, "reads context.round", notes, state)

@@ -159,7 +159,7 @@ class UnusualRules(unittest.TestCase):
         name = f"Long({', '.join(f'{key}={value}' for key, value in vars(rule).items())})"
         with tempfile.TemporaryDirectory() as folder:
             self.assert_same(consim.run(SCENARIO, rule=rule, output=f"{folder}/a.h5"), run())
-            self.assertTrue(consim.open_result(f"{folder}/a.h5").table("phases").algorithm[0].decode().startswith(name))
+            self.assertTrue(consim.open_result(f"{folder}/a.h5").table("phases").algorithm[0].startswith(name))
 
     def test_phases_are_measured_in_the_rules_own_rounds(self):
         keys = {"run": {"rounds": 4}, "workload.steps_per_epoch": 10, "phase": [{"until_epoch": 1}, {"until_epoch": 2}]}

@@ -382,9 +382,8 @@ class Forms(unittest.TestCase):
 
     def test_a_loader_provides_the_samples_of_its_sampler(self):
         whole, some = data.TensorDataset(X, Y), range(10, 50)
-        result = run(mlp(), classify, data.DataLoader(whole, 16, sampler=data.SubsetRandomSampler(some)))
+        result = run(mlp(), classify, data.DataLoader(whole, SETUP.batch_size, sampler=data.SubsetRandomSampler(some)))
         self.assertEqual(result.summary["trajectory_hash"], hash_of(mlp(), classify, data.Subset(whole, some)))
-        self.assertRegex(result.notes[0], "batch_size of 16 has no effect")
 
     @unittest.skipUnless(hasattr(torch, "uint16"), "needs a current PyTorch")
     def test_a_token_file_is_read_in_place(self):
@@ -406,8 +405,13 @@ class Forms(unittest.TestCase):
             self.assertEqual(hash_of(language_model(), None, (rows[:, :-1], rows[:, 1:]), loss=loss), expected)
 
     def test_the_message_says_what_to_pass_instead(self):
+        class Scaling(data.DataLoader):
+            def __iter__(self):
+                return ((2 * x, y) for x, y in super().__iter__())
+
         whole = data.TensorDataset(X, Y)
         forms = {
+            "Scaling has its own __iter__": Scaling(whole, SETUP.batch_size),
             "one sequence of 64 tokens; expected a row for each sample": Y,
             "different lengths": {"x": X, "label": Y[:5]},
             "a dict of datasets; expected one of them: 'train', 'test'": {"train": whole, "test": whole},

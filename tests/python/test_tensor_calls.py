@@ -198,7 +198,7 @@ class Calls(unittest.TestCase):
         with warnings.catch_warnings():
             warnings.simplefilter("error", UserWarning)
             run(calling(sometimes))
-            with self.assertRaisesRegex(UserWarning, r"assigns to x, .* use x.copy_"):
+            with self.assertRaisesRegex(consim.InputError, r"assigns to x, .* use x.copy_"):
                 run(calling(assign))
 
     def test_mistakes_are_rejected_with_the_cause(self):

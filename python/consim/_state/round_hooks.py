@@ -54,11 +54,11 @@ def call(replica: Parts, name: str) -> None:
 
 
 def exist(replica: Parts) -> bool:
-    """Returns whether there is a hook. Raises InputError for a method that looks like one, but would never be called."""
+    """Returns whether there is a hook. Raises InputError for a method that looks like one, but isn't called."""
     found = [(name, one) for name in (START, END) for one in methods(replica, name)]
     for name in (name for name, one in found if not keyword(one, 0)):
         raise _engine.InputError(
-            f"model: {name} has no parameter `context` without a default; add one, or rename the method if it is no hook"
+            f"model: {name} has no parameter `context` without a default; add one, or rename it if it is no hook"
         )
     modules = [one for root in _roots(replica) for one in root.modules()]
     namespaces = {id(kind): kind for one in modules for kind in type(one).__mro__}

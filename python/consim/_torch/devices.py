@@ -28,7 +28,7 @@ def usable_gpus() -> list[int]:
     import torch
 
     gpus, key = range(_count()), (os.getpid(), os.environ.get("CUDA_VISIBLE_DEVICES"))
-    if not (gpus and torch.version.cuda):
+    if not gpus or torch.version.hip:
         return list(gpus)
     if key not in _usable:
         usable = _count_with_kernels(gpus)  # each question may need a fork, and most machines have one kind of GPU

@@ -1,6 +1,7 @@
 // Stands in for the CUDA runtime, the driver and NVML, with host memory as device memory. Like the
 // real ones, it fails in a fork of a process that has used it. PRETEND_GPUS is the number of GPUs.
-// With PRETEND_OLD_DRIVER, only NVML finds them. `pretend_contexts` has a bit for each GPU with a context.
+// With PRETEND_OLD_DRIVER, only NVML finds them. The first PRETEND_OLD_GPUS have compute capability 3.0.
+// `pretend_contexts` has a bit for each GPU with a context.
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -22,7 +23,7 @@ struct properties { char name[256], ids[24]; unsigned mask; size_t memory, share
   int threads, block[3], grid[3]; size_t constant; int major, minor; size_t alignment[2]; int processors; };
 int cudaGetDeviceProperties(struct properties* p, int d) {
   *p = (struct properties){.name = "pretend GPU", .memory = 16ul << 30, .shared = 49152, .warp = 32, .threads = 1024,
-                           .major = 8, .processors = 108};
+                           .major = d < atoi(getenv("PRETEND_OLD_GPUS") ?: "0") ? 3 : 8, .processors = 108};
   return d < gpus() ? 0 : 101; }
 int cudaMalloc(void** p, size_t n) { use_context(); return posix_memalign(p, 512, n) ? 2 : forked(); }
 static char *pinned, *pinned_end;

@@ -9,6 +9,7 @@ import pathlib
 import sys
 import tempfile
 import threading
+import unittest
 import warnings
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 
@@ -191,6 +192,44 @@ def auto_says_why_it_uses_the_cpu():
     assert "CUDA_VISIBLE_DEVICES=7" in notes()[0]
     del os.environ["CUDA_VISIBLE_DEVICES"]
     assert "driver on your system is too old" in notes()[0] and not notes("cpu")
+
+
+def the_default_device_is_the_models():
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        consim.run(RING, model=nn.Linear(16, 2).to("cuda:1"), set={"run.timing_only": True}, **WORK)
+    assert not any("device has no effect" in str(one.message) for one in caught)
+    seen = set()
+
+    def loss(outputs, targets):
+        seen.add(str(outputs.device))
+        return F.cross_entropy(outputs, targets)
+
+    for model in (nn.Linear(16, 2).to("cuda:1"), lambda: nn.Linear(16, 2).to("cuda:1")):
+        work = {**WORK, "model": model, "loss": loss, "threads": 1}
+        result = consim.run(RING, **work)
+        consim.evaluate(result, **work)
+        consim.estimate(RING, **work)
+        with ThreadPoolExecutor(1) as pool:
+            sweep = consim.sweep(RING, axes={"seed": [1]}, output_dir=tempfile.mkdtemp(dir="."), executor=pool, **work)
+        assert devices_of([result, *sweep.results.values()]) == ["cuda:1"] * 2 and seen == {"cuda:1"}, seen
+    assert devices_of([consim.run(RING, **work, device="cpu")]) == ["cpu"]
+
+
+def auto_skips_gpus_without_kernels():
+    os.environ["PRETEND_OLD_GPUS"] = "1"
+    jobs, results = batch(DIGITS, 2)
+    assert jobs == 2 and sorted(devices_of(results)) == ["cuda:1", "cuda:2"]
+    work = {**WORK, "model": nn.Linear(16, 2), "threads": 1}
+    with unittest.TestCase().assertRaisesRegex(consim.InputError, "no kernels for this GPU"):
+        consim.run(RING, **work, device="cuda")
+    assert devices_of([consim.run(RING, **work, device="auto")]) == ["cuda:1"]
+
+
+def auto_uses_the_cpu_if_no_gpu_has_kernels():
+    os.environ["PRETEND_OLD_GPUS"] = "3"
+    result = consim.run(RING, model=nn.Linear(16, 2), device="auto", threads=1, **WORK)
+    assert devices_of([result]) == ["cpu"] and any("no kernels for this GPU" in note for note in result.notes)
 
 
 def a_forked_worker_says_why_it_uses_the_cpu():
