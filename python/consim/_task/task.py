@@ -53,6 +53,10 @@ class Task:
     def has_partition(self) -> bool:
         return len(self.data.node_samples) > 0
 
+    @property
+    def loader_batch_size(self) -> int | None:
+        return self.loaders.batch_size
+
     def use_nodes(self, nodes: int) -> int:
         return self.data.use_nodes(nodes)
 
