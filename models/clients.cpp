@@ -131,7 +131,6 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
       if (owner >= 0) owner = workers_[static_cast<std::size_t>(owner)];
     return samples;
   }
-  bool changes_attributes() const override { return learner_->changes_attributes(); }
   std::vector<std::string> metric_names() const override { return learner_->metric_names(); }
   std::vector<std::string> notes() const override { return learner_->notes(); }
   const sim::CustomOptimizer* custom_optimizer() const override {

@@ -10,13 +10,13 @@ consim_add_module(run
     assembly/assemble.h assembly/assembly.h assembly/dry_run.h assembly/federated.h assembly/limits.h assembly/machine.h
     assembly/membership.h assembly/memory_budget.h assembly/methods.h assembly/network.h assembly/phases.h
     resume/checkpoints.h resume/extension.h resume/numerics.h
-    notes/fabric_notes.h notes/method_notes.h notes/notes.h notes/ring_note.h notes/unused_keys.h
+    notes/fabric_notes.h notes/method_notes.h notes/notes.h notes/unused_keys.h
     ending.h execute.h forecast.h memory.h options.h plan.h problems.h result_header.h script.h with_pilots.h
     timing/gossip_time.h timing/retiming.h
   INTERNAL
     inputs/scenario_source.h inputs/shareable.h inputs/stored_run.h
-    assembly/client_results.h assembly/client_rounds.h assembly/private_state.h
-    assembly/overlap.h assembly/tied_names.h
+    assembly/client_owners.h assembly/client_results.h assembly/client_rounds.h assembly/private_state.h
+    assembly/outer_layers.h assembly/overlap.h assembly/tied_names.h notes/range_note.h
     resume/numerics_text.h
     notes/checked_range.h notes/idle_values.h notes/note_sink.h notes/run_notes.h notes/starvation.h
     early_end.h host_clock.h row_outputs.h stored_model.h
@@ -24,11 +24,12 @@ consim_add_module(run
     inputs/build_version.cpp inputs/input_files.cpp inputs/phase_summary.cpp inputs/reference_run.cpp
     inputs/scenario_source.cpp inputs/shareable.cpp inputs/stored_run.cpp
     assembly/assemble.cpp assembly/client_results.cpp assembly/client_rounds.cpp assembly/federated.cpp
+    assembly/client_owners.cpp assembly/outer_layers.cpp
     assembly/dry_run.cpp assembly/federated_notes.cpp assembly/limits.cpp assembly/machine.cpp
     assembly/membership.cpp assembly/memory_budget.cpp assembly/methods.cpp assembly/network.cpp assembly/overlap.cpp
     assembly/phases.cpp assembly/private_state.cpp assembly/tied_names.cpp
     resume/branches.cpp resume/checkpoints.cpp resume/extension.cpp resume/numerics.cpp
-    notes/fabric_notes.cpp notes/method_notes.cpp notes/notes.cpp notes/ring_note.cpp notes/run_notes.cpp
+    notes/fabric_notes.cpp notes/method_notes.cpp notes/notes.cpp notes/range_note.cpp notes/run_notes.cpp
     notes/checked_range.cpp notes/idle_values.cpp notes/note_sink.cpp notes/starvation.cpp notes/unused_keys.cpp
     early_end.cpp ending.cpp execute.cpp forecast.cpp memory.cpp plan.cpp problems.cpp result_header.cpp row_outputs.cpp script.cpp
     stored_model.cpp with_pilots.cpp

@@ -12,7 +12,6 @@
 #include "run/notes/checked_range.h"
 #include "run/notes/fabric_notes.h"
 #include "run/notes/note_sink.h"
-#include "run/notes/ring_note.h"
 #include "run/notes/run_notes.h"
 #include "run/result_header.h"
 #include "run/resume/checkpoints.h"
@@ -158,8 +157,6 @@ std::vector<std::string> ScriptRun::closing_notes() const {
           "rank {} would run out of memory: its tensors take up to {:.3g} GiB, and its device ({}) "
           "has {:.3g} GiB",
           node, gib(peak), device(node).description, gib(*memory)));
-  if (std::string note = ring_note(cluster_, replay_); !note.empty())
-    notes.push_back(std::move(note));
   if (const auto [members, kind, time] = replay_.busiest_group();
       time > (replay_.engine().now() - base::kStart) / 10)
     std::ranges::copy(unchecked_notes(subcluster(cluster_, members), kind, {}),

@@ -21,6 +21,7 @@
 #include "python/engine/python_optimizer.h"
 #include "python/engine/python_rule.h"
 #include "python/engine/values.h"
+#include "run/assembly/client_owners.h"
 #include "run/inputs/scenario_source.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/schema/contradictions.h"
@@ -322,8 +323,7 @@ void put_batch_size(std::optional<std::int64_t> size, Scenario& scenario) {
 
 void put_rule(sim::GivenRule::Config rule, Scenario& scenario) {
   const scenarios::AlgorithmConfig& replaced = scenario.algorithm;
-  if (!std::holds_alternative<sim::GivenRule::Config>(replaced.rule) &&
-      round_of(replaced) != sim::RoundConfig{})
+  if (!std::holds_alternative<sim::GivenRule::Config>(replaced.rule) && round_of(replaced).is_set())
     reject_kind(sim::rule_name(replaced.rule));
   if (const std::uint32_t period = sim::rule_of(rule)->period(); period > 1)
     rule.rule_period = period;
@@ -353,15 +353,16 @@ run::Task task_of(const Scenario& scenario, const Given& given, const std::strin
       };
   bool averages_buffers = false;
   for (std::size_t i = 0; i < phases_run(scenario); ++i)
-    averages_buffers |= round_of(algorithm_of(scenario, i)).average_buffers;
-  const sim::OptimizerState owner = round_of(algorithm_of(scenario, 0)).optimizer_state;
+    averages_buffers |= round_of(run::with_client_owners(scenario, i)).averages_buffers();
+  const sim::OptimizerState owner = round_of(run::with_client_owners(scenario, 0)).optimizer();
   const char* state_of_optimizer = owner == sim::OptimizerState::kFresh    ? "fresh"
                                    : owner == sim::OptimizerState::kClient ? "client"
                                                                            : "node";
   call(given.runner.attr("configure"), scenario.optimizer.learning_rate.peak,
        scenario.cluster.step_time.has_value(), nb::cpp_function(is_private),
-       state.attributes ? nb::cast(state.has_attributes()) : nb::none(),
-       clients(scenario) > nodes(scenario.topology), averages_buffers, state_of_optimizer);
+       run::client_state_of(scenario).has_attributes(),
+       clients(scenario) > nodes(scenario.topology), averages_buffers, state_of_optimizer,
+       state.attributes || state.owner == sim::PrivateState::Owner::kNode);
   try {
     return {.learner = std::make_unique<PythonLearner>(
                 given.runner, run::network_learner_config(scenario, workload))};

@@ -121,11 +121,11 @@ class PythonBackend final : public sim::Backend {
       list.append(nb::make_tuple(job.place.node, nb::make_tuple(place.node, place.step),
                                  learner_.seed(place), array_of(learner_.batch(place)),
                                  view_of(store_.buffers(job.place.node), remains_), job.point,
-                                 job.out, job.copy, job.weight_decay));
+                                 job.out, job.copy, job.clip_norm, job.weight_decay));
       targets_.insert(targets_.end(), {job.loss, job.square});
     }
     std::vector<sim::StepEffects> effects;
-    for (nb::handle one : run("gradients.compute", list, store_.clip_norm))
+    for (nb::handle one : run("gradients.compute", list))
       effects.push_back(learner_.effects_of(one[0], one[1], one[2]));
     return effects;
   }

@@ -9,12 +9,14 @@
 
 #include "base/errors.h"
 #include "base/memory.h"
+#include "run/assembly/client_owners.h"
 #include "run/assembly/client_results.h"
 #include "run/assembly/client_rounds.h"
 #include "run/assembly/federated.h"
 #include "run/assembly/limits.h"
 #include "run/assembly/membership.h"
 #include "run/assembly/methods.h"
+#include "run/assembly/outer_layers.h"
 #include "run/assembly/overlap.h"
 #include "run/assembly/private_state.h"
 #include "scenarios/config/scenario.h"
@@ -37,13 +39,17 @@ std::vector<sim::OptimizerChange> optimizer_changes(const Scenario& scenario,
   for (std::size_t i = 0; i < phases.size(); ++i) {
     const Phase phase = scenario.phase.empty() ? Phase() : scenario.phase[i];
     const bool decays = rule_of(phases[i].algorithm)->decays_parameters();
-    if (changes.empty() && !phase.optimizer && !decays) continue;
+    const bool clips_mean = scenario.optimizer.clip_norm > 0 &&
+                            scenario.optimizer.clip_after_average != false &&
+                            averages_gradients(phases[i].algorithm);
+    if (changes.empty() && !phase.optimizer && !decays && !clips_mean) continue;
     const OptimizerConfig own = optimizer_of(phase, scenario.optimizer);
     changes.push_back({.start = phases[i].start,
                        .optimizer = own.rule,
                        .learning_rate = own.learning_rate,
                        .factor = phase.optimizer ? phase.optimizer->learning_rate_factor : 1,
-                       .decays_parameters = decays});
+                       .decays_parameters = decays,
+                       .clips_direction = clips_mean});
     changes.back().learning_rate.run = length;
   }
   return changes;
@@ -110,7 +116,7 @@ void resolve_schedules(const Scenario& scenario, Assembly& parts);
 
 // Resolves and checks what concerns clients, and puts their learner on the nodes.
 void add_clients(const Scenario& scenario, Assembly& parts) {
-  const sim::PrivateState& state = scenario.cluster.client_state;
+  const sim::PrivateState state = client_state_of(scenario);
   parts.clients = clients(scenario);
   parts.clients_take_turns = parts.clients > nodes(scenario.topology);
   parts.has_private_state = !state.tensors.empty() || state.has_attributes();
@@ -151,12 +157,18 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
   sim::LearningRate rate = scenario.optimizer.learning_rate;
   rate.run = length;
   rate.given = scheduled_rates(machine, length.steps);
-  for (sim::OptimizerChange& change : changes) change.learning_rate.given = rate.given;
+  const sim::Learner* learner = machine.learner.get();
+  for (sim::OptimizerChange& change : changes) {
+    change.learning_rate.given = rate.given;
+    change.optimizer = with_outer_layers(change.optimizer, learner);
+  }
+  for (PhaseParts& phase : phases)
+    phase.algorithm.rule = with_embeddings(phase.algorithm.rule, learner);
   Assembly parts{.machine = std::move(machine),
                  .plan = plan,
                  .phases = std::move(phases),
                  .checkpoint_every = checkpoint_every,
-                 .optimizer = scenario.optimizer.rule,
+                 .optimizer = with_outer_layers(scenario.optimizer.rule, learner),
                  .learning_rate = std::move(rate),
                  .optimizer_changes = std::move(changes),
                  .clips_gradients = scenario.optimizer.clip_norm > 0};
@@ -300,7 +312,7 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
   config.early = early_for_gossip(parts, *rule, variables);
   // An average that ends each round already orders the updates of a client's optimizer.
   const bool moves_optimizers =
-      round_of(phase.algorithm).optimizer_state == sim::OptimizerState::kClient &&
+      round_of(phase.algorithm).optimizer() == sim::OptimizerState::kClient &&
       !rule->averages_for_next_clients();
   config.has_client_variables =
       variables.of_clients().size() > 0 || parts.has_private_state || moves_optimizers;
@@ -357,7 +369,7 @@ sim::MessageSizes message_sizes(const Assembly& parts, const sim::Variables& var
                        static_cast<double>(layout.dimension) /
                        static_cast<double>(sim::size_of(layout.scalar));
   sim::MessageSizes sizes{.conditional = variables.conditional(),
-                          .early = variables.early(),
+                          .early = variables.early() | variables.buffers(),
                           .gathered = variables.gathered()};
   for (std::size_t i = 0; i < variables.size(); ++i) {
     const auto variable = static_cast<sim::Variable>(i);
@@ -413,7 +425,6 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
                                                          : sim::Storage{},
                          .clients = std::move(states),
                          .in_lock_step = attacks_in_lock_step(scenario),
-                         .clip_after_average = scenario.optimizer.clip_after_average,
                          .backend = backend_options(parts, variables),
                          .private_columns = parts.private_columns,
                          .roles = roles_of(scenario, variables)});

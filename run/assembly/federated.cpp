@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "base/errors.h"
+#include "run/assembly/membership.h"
 #include "sim/algorithms/list.h"
 #include "sim/learning/learner/custom_optimizer.h"
 
@@ -52,6 +54,22 @@ void check_client_variables(const Scenario& scenario, const Assembly& parts, std
   }
 }
 
+// Returns the steps at which an all-reduce of gradients meets nodes with different optimizers. It
+// would never bring them together, so it starts with new ones.
+std::set<std::int64_t> ddp_restarts(const Assembly& parts) {
+  const sim::Members members(parts.machine.cluster.nodes, parts.machine.cluster.stays);
+  std::set<std::int64_t> steps;
+  for (std::size_t i = 0; i < parts.phases.size(); ++i) {
+    const PhaseParts& phase = parts.phases[i];
+    if (!averages_gradients(phase.algorithm)) continue;
+    if (i > 0 && !averages_gradients(parts.phases[i - 1].algorithm)) steps.insert(phase.start);
+    for (const std::int64_t step : members.changes())
+      if (phase.start <= step && step < parts.end_of(i) && !newcomers(members, step).empty())
+        steps.insert(step);
+  }
+  return steps;
+}
+
 void check_server(const NetworkConfig& network) {
   const auto reject = [](const std::string& what, const std::string& allowed) {
     throw base::InputError(
@@ -63,7 +81,7 @@ void check_server(const NetworkConfig& network) {
   if (network.sharing == sim::Sharing::kFlows)
     reject("sharing = \"flows\" can't simulate a parameter server",
            "expected sharing = \"nic\" or \"none\"");
-  if (network.bucket.count > 0)
+  if (network.bucket > base::Bytes{})
     reject("a parameter server replaces the all-reduce, which gradient buckets need",
            "remove this key or cluster.network.bucket");
 }
@@ -124,15 +142,17 @@ sim::ClientStates::Config client_states(const Assembly& parts) {
   sim::ClientStates::Config config;
   std::map<std::int64_t, OptimizerState> states;  // by the first step of each phase
   for (const PhaseParts& phase : parts.phases) {
-    OptimizerState& state = states[phase.start] = round_of(phase.algorithm).optimizer_state;
+    OptimizerState& state = states[phase.start] = round_of(phase.algorithm).optimizer();
     if (state == OptimizerState::kClient && !parts.clients_take_turns)
       state = OptimizerState::kNode;
     if (state == OptimizerState::kClient && !config.first_client_optimizer)
       config.first_client_optimizer = phase.start;
   }
   const auto is_default = [](const auto& one) { return one.second == OptimizerState::kNode; };
-  if (std::ranges::all_of(states, is_default)) return config;
-  config.optimizer = [states, rounds = parts.rounds](std::int64_t step) {
+  const std::set<std::int64_t> restarts = ddp_restarts(parts);
+  if (std::ranges::all_of(states, is_default) && restarts.empty()) return config;
+  config.optimizer = [states, restarts, rounds = parts.rounds](std::int64_t step) {
+    if (restarts.contains(step)) return OptimizerState::kFresh;
     const OptimizerState state = std::prev(states.upper_bound(step))->second;
     const bool is_in_round = rounds->at(step).begin != step;
     return state == OptimizerState::kFresh && is_in_round ? OptimizerState::kNode : state;

@@ -32,8 +32,8 @@ std::int64_t client_state_bytes(const scenarios::Scenario& scenario, const Assem
 /// Throws InputError if the run can't honor one of the options.
 void check_federated(const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// Returns notes on keys without an effect, on defaults that depart from published FedAvg, and on
-/// state that passes from one client to the next.
+/// Returns notes on keys without an effect, and on a rule's variables that pass
+/// from one client to the next.
 std::vector<std::string> federated_notes(const scenarios::Scenario& scenario,
                                          const Assembly& parts);
 

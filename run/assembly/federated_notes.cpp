@@ -41,13 +41,14 @@ class RoundNotes {
     const auto untrained = [&](const char* key, bool is_set) {
       return is_set ? idle(key, "a timing-only run doesn't train or evaluate") : "";
     };
+    if (is_fedavg_) return {};  // its keys are right for every run
     // An optimizer that follows its client makes the nodes wait for each other.
     const bool waits =
         round_.optimizer_state == sim::OptimizerState::kClient && parts_.clients_take_turns;
-    return {period(), untrained("weights", round_.weights == sim::ClientWeights::kSamples),
-            untrained("optimizer_state",
-                      round_.optimizer_state != sim::OptimizerState::kNode && !waits),
-            round_.average_buffers ? buffers() : ""};
+    return {
+        period(), untrained("weights", round_.weights == sim::ClientWeights::kSamples),
+        untrained("optimizer_state", round_.optimizer_state > sim::OptimizerState::kNode && !waits),
+        buffers()};
   }
 
  private:
@@ -82,56 +83,30 @@ class RoundNotes {
   }
 
   std::string weights() const {
-    const std::vector<std::int64_t>& sizes = parts_.shard_sizes;
-    if (round_.weights == sim::ClientWeights::kSamples)
-      return sizes.empty() ? already_met("weights", "no client has more samples than another") : "";
-    if (sizes.empty() || !is_fedavg_) return "";
-    const auto [least, most] = std::ranges::minmax(sizes);
-    if (10 * most <= 11 * least) return "";
-    return fmt::format(
-        "{}weights: clients with {} to {} samples have equal weights; published FedAvg uses "
-        "\"samples\"",
-        table_, least, most);
+    const bool is_idle =
+        round_.weights == sim::ClientWeights::kSamples && parts_.shard_sizes.empty();
+    return is_idle ? already_met("weights", "no client has more samples than another") : "";
   }
 
   std::string optimizer() const {
     const sim::Learner* learner = parts_.machine.learner.get();
     const bool has_state =
         optimizer_rows(parts_) > 0 || (learner != nullptr && learner->custom_optimizer());
-
-    const std::string key = table_ + "optimizer_state";
-    if (round_.optimizer_state != sim::OptimizerState::kNode) {
-      if (round_.optimizer_state == sim::OptimizerState::kFresh)
-        return has_state ? "" : already_met("optimizer_state", "the optimizer has no state");
-      if (!has_state) return idle("optimizer_state", "the optimizer has no state");
-      if (parts_.clients_take_turns) return "";
-      return idle("optimizer_state", "each node runs the same client in all rounds");
-    }
-    if (!parts_.clients_take_turns || !has_state || learner == nullptr) return "";
-    if (const auto* custom = learner->custom_optimizer(); custom && custom->state_bytes() == 0)
-      return "";
-    const bool has_key = sim::has_rounds(algorithm_.rule);
-    return fmt::format(
-        "{}: a sampled client inherits another client's optimizer state, such as momentum; {}",
-        has_key ? key : "cluster.clients",
-        has_key ? "use \"fresh\" or \"client\""
-                : "algorithms with a period, such as local_sgd, have the key optimizer_state");
+    if (round_.optimizer_state <= sim::OptimizerState::kNode) return "";
+    if (round_.optimizer_state == sim::OptimizerState::kFresh)
+      return has_state ? "" : already_met("optimizer_state", "the optimizer has no state");
+    if (!has_state) return idle("optimizer_state", "the optimizer has no state");
+    if (parts_.clients_take_turns) return "";
+    return idle("optimizer_state", "each node runs the same client in all rounds");
   }
 
-  // For other algorithms, private_state_notes() names a buffer that clients inherit.
   std::string buffers() const {
     const sim::Learner* learner = parts_.machine.learner.get();
-    const std::string key = table_ + "average_buffers";
-    if (!round_.average_buffers)
-      return is_fedavg_ && learner != nullptr && first_shared_buffer(parts_) != nullptr
-                 ? key +
-                       ": buffers such as batch-norm statistics stay on each node; set it to true "
-                       "to average them"
-                 : "";
+    if (round_.average_buffers != true || is_fedavg_) return "";
     if (learner == nullptr) return idle("average_buffers", "the run builds no model");
     const sim::ParameterLayout& layout = learner->layout();
     if (layout.buffers > sim::width_of(parts_.private_columns.unsent_buffers)) return "";
-    if (layout.buffers == 0) return already_met("average_buffers", "the model has no buffers");
+    if (layout.buffers == 0) return idle("average_buffers", "the model has no buffers");
     const bool has_private = layout.buffer_owners.empty() ||
                              std::ranges::count(layout.buffer_owners, sim::StateOwner::kModel) > 0;
     return idle("average_buffers",
@@ -160,7 +135,7 @@ class RoundNotes {
   }
 
   std::string missed_rounds() const {
-    const bool is_custom = sim::is_users_own(algorithm_.rule) && round_ != sim::RoundConfig{};
+    const bool is_custom = sim::is_users_own(algorithm_.rule) && round_.is_set();
     if (algorithm_.quorum == 1 || (!is_custom && !has_hooks(parts_, index_))) return "";
     return table_ +
            "quorum: a client that misses the average never ends its round, so on_round_end isn't "

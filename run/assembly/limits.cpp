@@ -42,7 +42,7 @@ AllReduceBound all_reduce_bound(const sim::Cluster& cluster) {
   const double n = cluster.nodes;
   const sim::LinkModel& link = cluster.link;
   const auto message = static_cast<double>(cluster.message_size.count);
-  const std::int64_t bucket = cluster.bucket.count;
+  const std::int64_t bucket = cluster.gossip_bucket().count;  // the default never takes longer
   const double buckets = bucket > 0 ? std::ceil(message / static_cast<double>(bucket)) : 1;
   double exchanges = 2 * buckets * (n - 1);
   double bytes = 2 * (message * (n - 1) / n + buckets * (n - 1));
@@ -106,7 +106,7 @@ double bytes_sent(const Assembly& parts) {
 }
 
 void check_buckets(const Assembly& parts) {
-  const base::Bytes bucket = parts.machine.cluster.bucket;
+  const base::Bytes bucket = parts.machine.cluster.gossip_bucket();
   if (bucket.count == 0) return;
   const std::int64_t buckets = base::divide_up(overlapped(parts).gossip.count, bucket.count);
   if (buckets <= sim::kMaxBucketsPerMessage) return;

@@ -12,6 +12,7 @@
 #include "models/quadratic.h"
 #include "run/assembly/memory_budget.h"
 #include "run/assembly/network.h"
+#include "run/assembly/outer_layers.h"
 #include "scenarios/config/scenario.h"
 #include "sim/cluster/client_speeds.h"
 #include "sim/cluster/nodes/profiles.h"
@@ -323,7 +324,9 @@ Machine make_machine(const Scenario& scenario, Task task) {
   const bool foreach = scenario.optimizer.foreach;
   for (sim::OperatorWork& one :
        custom ? custom->work(foreach)
-              : optimizer_work(layout, costliest_optimizer(scenario), foreach))
+              : optimizer_work(layout,
+                               with_outer_layers(costliest_optimizer(scenario), task.learner.get()),
+                               foreach))
     work.operators.push_back(std::move(one));
   const auto size = static_cast<std::int64_t>(sim::size_of(layout.scalar));
   sim::Cluster cluster = make_cluster(scenario, work, {layout.dimension * size});

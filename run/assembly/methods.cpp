@@ -35,13 +35,13 @@ void require_valid_groups(const PhaseParts& phase, const std::string& table) {
 }
 
 // Requires that each name selects a tensor with at least `min_rank` dimensions.
-void require_layers(const std::string& key, const std::vector<std::string>& names,
+void require_layers(const std::string& key, const std::optional<std::vector<std::string>>& names,
                     const Assembly& parts, std::size_t min_rank) {
-  if (parts.machine.learner == nullptr) return;
+  if (parts.machine.learner == nullptr || !names) return;
   std::vector<std::string> tensors;
   for (const sim::ParameterBlock& block : parts.machine.learner->layout().blocks)
     if (block.shape.size() >= min_rank) tensors.push_back(block.name);
-  for (const std::string& name : names)
+  for (const std::string& name : *names)
     if (std::ranges::none_of(tensors,
                              [&](const std::string& one) { return sim::is_in_layer(name, one); }))
       reject_method(
@@ -55,10 +55,7 @@ void require_layers(const std::string& key, const std::vector<std::string>& name
 
 }  // namespace
 
-bool is_gradient_all_reduce(const PhaseParts& phase) {
-  const auto* config = std::get_if<sim::Centralized::Config>(&phase.algorithm.rule);
-  return config != nullptr && config->average == sim::Centralized::Average::kGradients;
-}
+bool is_gradient_all_reduce(const PhaseParts& phase) { return averages_gradients(phase.algorithm); }
 
 bool has_auto_z(const Scenario& scenario) {
   const auto* alie = std::get_if<sim::ALittle>(&scenario.cluster.attackers);
@@ -83,11 +80,11 @@ void require_valid_methods(const Scenario& scenario, const Assembly& parts) {
                   fmt::format("\"auto\" is undefined if {} of {} nodes are Byzantine",
                               byzantine_count(scenario), clients(scenario)),
                   "expected a number, or at least 3 nodes of which at most half are Byzantine");
-  if (scenario.optimizer.clip_after_average &&
+  if (scenario.optimizer.clip_after_average == true &&
       !std::ranges::all_of(parts.phases, is_gradient_all_reduce))
-    reject_method(
-        "optimizer.clip_after_average", "is set, but the algorithm doesn't average gradients",
-        "expected the algorithm \"allreduce\" with average = \"gradients\", in all phases");
+    reject_method("optimizer.clip_after_average",
+                  "is set, but the algorithm doesn't average gradients",
+                  "expected \"auto\", or an \"allreduce\" of gradients in all phases");
   for (std::size_t i = 0; i < parts.phases.size(); ++i) {
     const std::string table = algorithm_key(scenario, i);
     require_valid_groups(parts.phases[i], table);

@@ -11,7 +11,7 @@ namespace consim::run {
 
 sim::VariableSet early_for_gossip(const Assembly& parts, const sim::Rule& rule,
                                   const sim::Variables& variables) {
-  if (parts.machine.cluster.bucket.count == 0) return {};
+  if (parts.machine.cluster.gossip_bucket().count == 0) return {};
   if (!rule.adapts_by_layer() || parts.clips_gradients) return variables.early();
   return variables.early() | rule.variables() | variables.buffers() | sim::kModel;
 }

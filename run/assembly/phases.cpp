@@ -8,6 +8,7 @@
 
 #include "base/errors.h"
 #include "base/joined.h"
+#include "run/assembly/client_owners.h"
 #include "run/assembly/membership.h"
 #include "run/assembly/memory_budget.h"
 #include "run/inputs/reference_run.h"
@@ -267,7 +268,8 @@ std::optional<sim::RoundRefusal> refused_gossip_in_rounds(const Scenario& scenar
     const std::vector<sim::Exchange> all = rule->exchanges(kind);
     return kind.periodic && !all.empty() && !all.back().exact;
   };
-  if (round.average_buffers && std::ranges::any_of(sim::step_kinds(*rule), ends_with_gossip) &&
+  if (round.average_buffers == true &&
+      std::ranges::any_of(sim::step_kinds(*rule), ends_with_gossip) &&
       (!algorithm.control.none() || !scenario.output.messages.empty()))
     return {{{"gossips its buffers, which control and output.messages don't cover",
               "exact averages, or a scenario without these keys"},
@@ -481,7 +483,7 @@ std::vector<PhaseParts> make_phases(const Scenario& scenario,
   rounds.resize(topologies.size());
   std::vector<PhaseParts> phases;
   for (std::size_t i = 0; i < topologies.size(); ++i) {
-    const AlgorithmConfig& algorithm = algorithm_of(scenario, i);
+    const AlgorithmConfig algorithm = with_client_owners(scenario, i);
     phases.push_back({.start = starts[i],
                       .topology = topologies[i],
                       .algorithm = algorithm,

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "base/errors.h"
+#include "run/assembly/client_owners.h"
 #include "run/assembly/federated.h"
 #include "run/assembly/tied_names.h"
 #include "sim/algorithms/list.h"
@@ -98,7 +99,6 @@ std::string inherited(const std::string& what, const std::string& advice) {
                      advice);
 }
 
-// FedAvg has its own note on buffers.
 std::string unsent_note(const Scenario& scenario, const Assembly& parts, std::size_t i) {
   const PhaseParts& phase = parts.phases[i];
   const SentVariables sent(phase);
@@ -108,14 +108,30 @@ std::string unsent_note(const Scenario& scenario, const Assembly& parts, std::si
     if (is_custom && !sent.has_model() && !scenario.cluster.client_state.has(block) &&
         sent.carrier_of(block).empty())
       return inherited(block.name + ", which the rule never sends,", advice);
-  const sim::ParameterBlock* buffer = first_shared_buffer(parts);
-  if (buffer == nullptr || sent.has_buffers() ||
-      std::holds_alternative<sim::FedAvg::Config>(phase.algorithm.rule))
-    return "";
-  const std::string key = algorithm_key(scenario, i) + ".average_buffers";
-  return inherited(
-      "the buffer " + buffer->name.substr(0, buffer->name.find('@')),
-      sim::has_rounds(phase.algorithm.rule) ? advice + ", or else set " + key : advice);
+  return "";
+}
+
+// Throws InputError if sampled clients would inherit a buffer, although no key has chosen that.
+void require_separate_buffers(const Scenario& scenario, const Assembly& parts,
+                              const sim::PrivateColumns& columns) {
+  const sim::ParameterLayout& layout = parts.machine.learner->layout();
+  const auto leaves_buffers = [](const PhaseParts& phase) {
+    const sim::RoundConfig round = round_of(phase.algorithm);
+    return !round.average_buffers.has_value() && !round.implied_buffers;
+  };
+  if (!separates_clients(scenario) || std::ranges::none_of(parts.phases, leaves_buffers)) return;
+  for (std::size_t i = 0; i < layout.buffer_blocks.size(); ++i)
+    if (const sim::ParameterBlock& block = layout.buffer_blocks[i];
+        layout.owner_of(i) == sim::StateOwner::kModel &&
+        !std::ranges::binary_search(columns.buffers, block.offset, {}, &sim::ColumnRange::begin))
+      throw base::InputError(
+          {.key = "cluster.clients",
+           .what = fmt::format("a sampled client would inherit the buffer {} from another client, "
+                               "since this run can't average buffers",
+                               block.name.substr(0, block.name.find('@'))),
+           .allowed = fmt::format("list the buffers in {}, or leave them on the nodes with "
+                                  "cluster.client_state.owner = \"node\"",
+                                  kTensorsKey)});
 }
 
 // The average of x leaves private parameters alone, but the rule's own operations don't.
@@ -137,11 +153,7 @@ std::string server_step_note(const Scenario& scenario, const Assembly& parts, st
 std::string attributes_note(const Scenario& scenario, const Assembly& parts) {
   const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
   const bool is_sampled = parts.clients_take_turns && !scenario.run.timing_only;
-  if (!scenario.cluster.client_state.attributes)
-    return is_sampled && parts.machine.learner->changes_attributes()
-               ? inherited("the model's attributes",
-                           fmt::format("set {} to \"client\" or \"node\"", kAttributesKey))
-               : "";
+  if (!scenario.cluster.client_state.attributes) return "";
   if (workload == nullptr || !std::holds_alternative<models::GivenNetwork>(workload->model))
     return base::no_effect({kAttributesKey}, "only custom models have attributes");
   if (is_sampled || !parts.private_columns.unsent_buffers.empty()) return "";
@@ -153,7 +165,7 @@ std::string attributes_note(const Scenario& scenario, const Assembly& parts) {
 sim::PrivateColumns checked_private_columns(const Scenario& scenario, const Assembly& parts) {
   if (!parts.machine.learner) return {};
   const sim::ParameterLayout& layout = parts.machine.learner->layout();
-  const sim::PrivateState& state = scenario.cluster.client_state;
+  const sim::PrivateState state = client_state_of(scenario);
   require_first_names(state, layout);
   const std::string hint =
       state.has_attributes()
@@ -169,6 +181,7 @@ sim::PrivateColumns checked_private_columns(const Scenario& scenario, const Asse
          .allowed = fmt::format("expected a name such as \"{}\", in which * stands for any text{}",
                                 layout.blocks.back().name, hint)});
   sim::PrivateColumns columns = private_columns(state, layout);
+  if (!scenario.run.timing_only) require_separate_buffers(scenario, parts, columns);
   if (!columns.parameters.empty())
     for (const PhaseParts& phase : parts.phases) require_unmixed(scenario, phase, layout);
   if (!state.tensors.empty() && !scenario.output.messages.empty())
@@ -178,19 +191,11 @@ sim::PrivateColumns checked_private_columns(const Scenario& scenario, const Asse
   return columns;
 }
 
-const sim::ParameterBlock* first_shared_buffer(const Assembly& parts) {
-  const std::vector<sim::ColumnRange>& own = parts.private_columns.buffers;
-  const sim::ParameterLayout& layout = parts.machine.learner->layout();
-  for (std::size_t i = 0; i < layout.buffer_blocks.size(); ++i)
-    if (layout.owner_of(i) == sim::StateOwner::kModel &&
-        !std::ranges::binary_search(own, layout.buffer_blocks[i].offset, {},
-                                    &sim::ColumnRange::begin))
-      return &layout.buffer_blocks[i];
-  return nullptr;
-}
-
 std::vector<std::string> private_state_notes(const Scenario& scenario, const Assembly& parts) {
   std::vector<std::string> notes = {attributes_note(scenario, parts)};
+  if (scenario.cluster.client_state.owner == sim::PrivateState::Owner::kNode &&
+      !parts.clients_take_turns)
+    notes.push_back(base::no_effect({"cluster.client_state.owner"}, "no clients are sampled"));
   if (parts.clients_take_turns && !scenario.run.timing_only)
     for (std::size_t i = 0; i < parts.phases.size(); ++i)
       notes.push_back(unsent_note(scenario, parts, i));

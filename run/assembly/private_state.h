@@ -11,12 +11,10 @@
 namespace consim::run {
 
 /// Returns the private columns; without a learner, there are none. Throws InputError if a pattern
-/// matches no tensor, or if an algorithm would send or mix a private parameter.
+/// matches no tensor, if an algorithm would send or mix a private parameter, or if a sampled client
+/// would inherit a buffer.
 sim::PrivateColumns checked_private_columns(const scenarios::Scenario& scenario,
                                             const Assembly& parts);
-
-/// Returns the model's first buffer that isn't private, or null. Requires a learner.
-const sim::ParameterBlock* first_shared_buffer(const Assembly& parts);
 
 std::vector<std::string> private_state_notes(const scenarios::Scenario& scenario,
                                              const Assembly& parts);

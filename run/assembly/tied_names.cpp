@@ -61,13 +61,15 @@ std::vector<std::string> tied_name_notes(const scenarios::Scenario& scenario,
     if (const std::string missed = missed_tie(aliases, is_listed); !missed.empty())
       notes.push_back(fmt::format("{} {}; the tensor counts as not listed", key, missed));
   };
-  if (const auto* muon = std::get_if<sim::Muon>(&scenario.optimizer.rule))
-    check("optimizer.adamw_for", by_layers(muon->adamw_for));
+  if (const auto* muon = std::get_if<sim::Muon>(&scenario.optimizer.rule); muon && muon->adamw_for)
+    check("optimizer.adamw_for", by_layers(*muon->adamw_for));
   for (std::size_t i = 0; i < parts.phases.size(); ++i) {
     const sim::RuleConfig& config = parts.phases[i].algorithm.rule;
-    if (const auto* diloco = std::get_if<sim::DecoupledDiLoCo::Config>(&config))
+    if (const auto* diloco =
+            std::get_if<sim::DecoupledDiLoCo::Config>(&algorithm_of(scenario, i).rule);
+        diloco && diloco->plain_average_for)
       check(algorithm_key(scenario, i) + ".plain_average_for",
-            by_layers(diloco->plain_average_for));
+            by_layers(*diloco->plain_average_for));
     sim::Variables variables;
     sim::make_rule(config, variables)->variables().for_each([&](sim::Variable one) {
       const auto* declared = std::get_if<sim::DeclaredSize>(variables.compression(one));

@@ -1,7 +1,7 @@
 // What a study and a comparison of methods share in writing their sweeps and their answers.
 //
 //   require_own(folder / "recommended.toml", mark, "a study");
-//   replace_file(folder / "recommended.toml", mark + short_toml(scenario));
+//   replace_file(folder / "base.toml", mark + short_toml(scenario));
 #pragma once
 
 #include <filesystem>

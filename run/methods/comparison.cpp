@@ -366,7 +366,7 @@ ComparisonReport compare_methods(const ComparisonDesign& design, const fs::path&
     replace_file(folder / file.name, std::string(file.mark) + text);
   };
   write(kScenarioFile, as_lines(writer.summary(), "# ") +
-                           short_toml(without_secrets(
+                           to_toml(without_secrets(
                                as_single_run(trials.scenario_of(best.method, *best.measured)))));
   write(kLatexFile, writer.latex());
   write(kChartFile, draw(writer.figure()));

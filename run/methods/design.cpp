@@ -25,8 +25,6 @@ using scenarios::Scenario;
 
 constexpr std::int64_t kMaxSearchSeeds = 250;
 constexpr std::uint64_t kFirstFreshSeed = 1000;  // above the scenario's, as in a study
-constexpr const char* kCollectiveKey = "cluster.network.collective";
-constexpr const char* kBucketKey = "cluster.network.bucket";
 constexpr int kRateDoublings = 6;
 
 std::vector<std::uint64_t> seeds_from(std::uint64_t first, std::int64_t count) {
@@ -35,14 +33,7 @@ std::vector<std::uint64_t> seeds_from(std::uint64_t first, std::int64_t count) {
   return seeds;
 }
 
-// Unless the user has named one, the all-reduce is the fastest.
-Scenario with_collective(Scenario scenario, bool is_named_in_base) {
-  scenarios::NetworkConfig& network = scenario.cluster.network;
-  const bool is_named = is_named_in_base || scenario.given.is_overridden(kCollectiveKey) ||
-                        network.collective != scenarios::NetworkConfig{}.collective;
-  if (!is_named && !network.server_bandwidth &&
-      !std::holds_alternative<sim::StoreFabric>(network.fabric))
-    network.collective = sim::AllReduce::kFastest;
+Scenario without_output(Scenario scenario) {
   scenario.output.path.reset();
   return scenario;
 }
@@ -123,12 +114,10 @@ void read_budget(ComparisonDesign& design) {
 // The first phase of `after_ddp` is the scenario's own, or else ends at its first decay.
 Method built_in(const Scenario& base, std::string name, const AlgorithmConfig& algorithm,
                 bool after_ddp = false) {
-  using Average = sim::Centralized::Average;
-  const bool is_ddp = std::holds_alternative<sim::Centralized::Config>(algorithm.rule);
   Scenario scenario = base;
   scenario.algorithm = algorithm;
   for (scenarios::Phase& phase : scenario.phase) phase.algorithm.reset();
-  scenario.optimizer.clip_after_average = is_ddp && base.optimizer.clip_norm > 0;
+  scenario.optimizer.clip_after_average.reset();
   if (!after_ddp) return {.name = std::move(name), .scenario = scenario, .is_built_in = true};
   const std::vector<double>& decays = base.optimizer.learning_rate.decay_at;
   if (scenario.phase.size() < 2) {
@@ -138,8 +127,7 @@ Method built_in(const Scenario& base, std::string name, const AlgorithmConfig& a
     scenario.phase[1].until = 1.0;
     for (scenarios::Phase& phase : scenario.phase) phase.until_epoch.reset();
   }
-  scenario.phase[0].algorithm =
-      AlgorithmConfig{.rule = sim::Centralized::Config{Average::kGradients}};
+  scenario.phase[0].algorithm = AlgorithmConfig{.rule = sim::Centralized::Config{}};
   return {.name = "ddp-then-" + name, .scenario = scenario, .is_built_in = true};
 }
 
@@ -169,25 +157,18 @@ GivenMethods load_methods(scenarios::SweepRequest sweep) {
     base::refuse_file(file, "has a table [tune], but a comparison tunes the learning rate itself",
                       "remove it; to try other hyperparameters, give an arm axes");
   GivenMethods given{(sweep.file.parent_path() / parsed.base).string(), {}, {}};
-  const description::Value written = description::parse_document(
-      sweep.base_text ? *sweep.base_text
-                      : scenarios::named_text(parsed.base, sweep.file.parent_path()).text,
-      given.file);
-  const bool names_collective = find_value(written, kCollectiveKey) != nullptr;
-  given.names_bucket = find_value(written, kBucketKey) != nullptr;
   for (const scenarios::SweepPoint& point : scenarios::load_sweep(sweep)) {
     if (point.name != point.name_without_seed && !point.name_without_seed.empty())
       base::refuse_file(file, "varies the seed, but a comparison chooses its own seeds",
                         "remove that axis, and use the option seeds");
     if (!point.name_without_seed.empty())
-      given.methods.push_back({point.name, with_collective(point.scenario, names_collective)});
+      given.methods.push_back({point.name, without_output(point.scenario)});
   }
   Table plain = std::get<Table>(description::parse_document(*sweep.text, file).data);
   std::erase_if(plain.entries,
                 [](const auto& one) { return one.key == "arms" || one.key == "axes"; });
   sweep.text = print_document(plain);
-  given.base = with_collective(scenarios::load_sweep(sweep).front().scenario, names_collective);
-  given.names_bucket |= given.base.given.is_overridden(kBucketKey);
+  given.base = without_output(scenarios::load_sweep(sweep).front().scenario);
   return given;
 }
 
@@ -212,12 +193,8 @@ ComparisonDesign design_comparison(GivenMethods given, ComparisonOptions options
     options.reject("seeds", fmt::format("found {}", options.seeds),
                    fmt::format("expected a number of seeds from 2 to {}", kMaxSearchSeeds));
   options.defaults |= given.methods.empty();
-  ComparisonDesign design{options,
-                          check_criterion(options, given.base),
-                          given.file,
-                          given.base,
-                          std::move(given.methods),
-                          given.names_bucket};
+  ComparisonDesign design{options, check_criterion(options, given.base), given.file, given.base,
+                          std::move(given.methods)};
   read_budget(design);
   std::vector<double>& lengths = design.options.lengths;
   if (lengths.empty()) lengths = {0.6, 0.8, 1.25, 1.6, 2, 2.8, 4};
@@ -225,10 +202,8 @@ ComparisonDesign design_comparison(GivenMethods given, ComparisonOptions options
   sort_positive(options, "lengths", lengths);
   sort_positive(options, "rates", design.options.rates);
   std::vector<Method>& methods = design.methods;
-  const AlgorithmConfig ddp{.rule =
-                                sim::Centralized::Config{sim::Centralized::Average::kGradients}};
   if (!has_method(methods, kDdpName) && (options.baseline == kDdpName || options.defaults))
-    methods.push_back(built_in(design.base, kDdpName, ddp));
+    methods.push_back(built_in(design.base, kDdpName, {sim::Centralized::Config{}}));
   const auto baseline = std::ranges::find(methods, options.baseline, &Method::name);
   if (baseline == methods.end()) {
     std::vector<std::string> names;

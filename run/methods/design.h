@@ -25,7 +25,6 @@
 namespace consim::run {
 
 inline constexpr const char* kDdpName = "ddp";
-inline constexpr base::Bytes kDdpBucket{25 << 20};    ///< PyTorch's default
 inline constexpr std::size_t kMaxDefaultMethods = 9;  ///< that default_methods() returns
 
 /// The question of a comparison. Each member is the option of the same name.
@@ -59,7 +58,6 @@ struct GivenMethods {
   std::string file;  ///< names the scenario in messages
   scenarios::Scenario base;
   std::vector<Method> methods;
-  bool names_bucket = false;  ///< whether the user has set cluster.network.bucket
 };
 
 /// Returns the points of a sweep as methods; it has none without arms and axes, or if the file is a
@@ -72,7 +70,6 @@ struct ComparisonDesign {
   std::string file;
   scenarios::Scenario base;
   std::vector<Method> methods;  ///< the baseline first; without the built-in list
-  bool names_bucket = false;
   std::optional<base::Duration> time = {};
   std::optional<base::Bytes> traffic = {};
 

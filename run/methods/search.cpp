@@ -55,8 +55,6 @@ class MethodSearch {
            default_methods(design_, trials_.length(), trials_.communication_ratio(), answer_.notes))
         others.push_back(std::move(method));
     for (Method& method : others) note_other_problem(method);
-    for (Method& method : others) complete_ddp(method);
-    complete_ddp(baseline_);
     if (design_.has_budget())
       compare_on_budget(others);
     else
@@ -79,24 +77,6 @@ class MethodSearch {
       note_once(
           fmt::format("{} has another workload or cluster than the baseline: it differs in {}.",
                       method.name, listed(keys)));
-  }
-
-  // The built-in DDP has buckets where they save time, unless the user has decided.
-  void complete_ddp(Method& method) {
-    if (!method.is_built_in || !method.name.starts_with(kDdpName)) return;
-    if (method.name != kDdpName && method.scenario.optimizer.clip_norm > 0)
-      note_once(
-          "The ddp-then methods clip each node's gradient, whereas ddp clips the mean gradient.");
-    if (design_.names_bucket || !trials_.gains_by_buckets()) return;
-    scenarios::Scenario scenario = method.scenario;
-    scenario.cluster.network.bucket = kDdpBucket;
-    base::AllProblems obstacles;  // such as a server
-    obstacles.of([&] { scenarios::parse_scenario(to_toml(scenario), {}); });
-    if (!obstacles.all().empty()) return;
-    method.scenario = std::move(scenario);
-    note_once(
-        "DDP sends its gradients in buckets of 25 MiB during the backward pass; "
-        "cluster.network.bucket changes that.");
   }
 
   // ---- Tuning

@@ -69,7 +69,6 @@ scenarios::ClusterConfig any_cluster(const scenarios::ClusterConfig& real) {
   cluster.clients = real.clients;
   cluster.client_state = real.client_state;
   cluster.participants = real.participants;
-  cluster.network.collective = sim::AllReduce::kFastest;
   return cluster;
 }
 
@@ -185,12 +184,6 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
   step_seconds_ = static_cast<double>(std::ranges::min(file.cluster.step_ns)) / 1e9;
   ratio_ = file.summary.totals.simulated_seconds / (steps * step_seconds_) - 1;
   collective_ = collective_of(plain.scenario, file);
-  sim::Cluster cluster = in_step(recorded_cluster(plain.scenario, file), 0);
-  const auto one_piece =
-      all_reduce_cost(cluster, cluster.all_reduce, cluster.message_size).duration;
-  cluster.bucket = kDdpBucket;
-  gains_by_buckets_ =
-      gradient_cost(cluster, cluster.all_reduce, cluster.message_size).duration < one_piece;
   if (const auto* workload = std::get_if<scenarios::NetworkWorkload>(&design.base.workload)) {
     const std::int64_t samples =
         std::llround(length_.steps_per_epoch) * workload->batch_size * clients(design.base);
@@ -247,13 +240,10 @@ std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpos
   bool is_new = false;
   for (const Trial& trial : trials) {
     const std::string length = trial.steps == 0 ? "whole" : std::to_string(trial.steps);
-    const std::string end =
-        purpose == Purpose::kTiming
-            ? method.scenario.cluster.network.bucket == design_.base.cluster.network.bucket
-                  ? "timing"
-                  : "buckets-timing"
-            : fmt::format("lr{}{}", rate_label(trial.rate),
-                          purpose == Purpose::kTest ? "-test" : "");
+    const std::string end = purpose == Purpose::kTiming
+                                ? "timing"
+                                : fmt::format("lr{}{}", rate_label(trial.rate),
+                                              purpose == Purpose::kTest ? "-test" : "");
     const std::string& arm =
         next.arms.emplace_back(fmt::format("{}-{}-{}", file_prefix(method.name), length, end));
     text += fmt::format("[[arms]]\nname = \"{}\"\n", arm);

@@ -68,8 +68,6 @@ class ComparisonTrials {
   /// Returns the baseline's communication time over its compute time.
   double communication_ratio() const { return ratio_; }
   const std::string& collective() const { return collective_; }
-  /// Returns whether kDdpBucket makes an all-reduce of gradients end sooner than one piece does.
-  bool gains_by_buckets() const { return gains_by_buckets_; }
   std::int64_t validation_samples() const { return validation_samples_; }
   /// Returns the criterion without its tolerance. Requires an earlier call of scores().
   const Criterion& criterion() const { return criterion_; }
@@ -114,7 +112,6 @@ class ComparisonTrials {
   GivenLength length_;
   double ratio_ = 0, step_seconds_ = 0;
   std::string collective_;
-  bool gains_by_buckets_ = false;
   std::int64_t validation_samples_ = 0;
   Criterion criterion_;
   std::map<std::filesystem::path, std::int64_t>

@@ -141,7 +141,7 @@ class IdleValues {
     if (network.window.count > 0 && is_window_open(cluster.fabric))
       add(table, {{"window", !cluster.nccl || is_window_open(cluster.nccl->fabric)}},
           "window / (2 × latency) exceeds the bandwidth of every route");
-    if (network.bucket.count == 0) return;
+    if (network.bucket <= base::Bytes{}) return;
     const base::Bytes size = overlapped(parts_).largest();
     add(table, {{"bucket", size.count > 0 && size <= network.bucket}},
         fmt::format("the whole gradient of {} fits in one bucket", base::to_string(size)));

@@ -11,7 +11,7 @@
 #include "run/notes/fabric_notes.h"
 #include "run/notes/idle_values.h"
 #include "run/notes/method_notes.h"
-#include "run/notes/ring_note.h"
+#include "run/notes/range_note.h"
 #include "run/notes/unused_keys.h"
 
 namespace consim::run {
@@ -63,7 +63,6 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
   for (const std::string& note : federated_notes(scenario, parts)) add(note);
   for (const std::string& note : private_state_notes(scenario, parts)) add(note);
   for (const std::string& note : tied_name_notes(scenario, parts)) add(note);
-  add(ring_note(parts));
   add(range_note(parts));
   add(parts.machine.data_note);
   for (const std::string& note : fabric_notes(scenario.cluster.network)) add(note);

@@ -156,7 +156,7 @@ class UnusedKeys {
           is_set(optimizer, &OptimizerConfig::learning_rate) && !decay_ends_phase()},
          {"optimizer.dampening", sgd != nullptr && sgd->dampening > 0},
          {"optimizer.clip_norm",
-          optimizer.clip_norm > 0 && scenario_.cluster.network.bucket.count == 0},
+          optimizer.clip_norm > 0 && scenario_.cluster.network.bucket <= base::Bytes{}},
          {"optimizer.decay_norms_and_biases", !optimizer.decay_norms_and_biases},
          {"cluster.attackers", is_set(scenario_.cluster, &ClusterConfig::attackers)}});
     if (const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload))
@@ -199,6 +199,12 @@ class UnusedKeys {
           "run.train_samples_evaluated is 0");
   }
 
+  bool may_overlap() const {
+    const sim::Cluster& cluster = parts_.machine.cluster;
+    return cluster.bucket ? cluster.bucket->count > 0
+                          : overlapped(parts_).all_reduce > sim::kDdpBucket;
+  }
+
   void check_passes() {
     const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload);
     if (workload == nullptr) return;
@@ -210,7 +216,7 @@ class UnusedKeys {
       if (parts_.machine.learner->threads_per_gradient() != workload->threads_per_gradient)
         add("workload.", {{"threads_per_gradient", true}},
             "it applies only to the Python package on CPUs");
-    } else if (cluster.step_time && cluster.network.bucket.count == 0) {
+    } else if (cluster.step_time && !may_overlap()) {
       add("workload.", micro_batch,
           "cluster.step_time sets the compute time of this timing-only run");
     }
@@ -345,16 +351,14 @@ class UnusedKeys {
       if (std::ranges::none_of(parts_.phases, may_all_reduce))
         add(table, {{"server_bandwidth", true}}, "the algorithm takes no exact averages");
     }
-    if (network.bucket.count > 0 && overlapped(parts_).largest().count == 0)
+    if (network.bucket > base::Bytes{} && overlapped(parts_).largest().count == 0)
       add(table, {{"bucket", true}},
           parts_.clips_gradients
               ? "the algorithm doesn't average gradients, and with optimizer.clip_norm, its update "
                 "waits for the whole gradient"
               : "the algorithm doesn't average gradients, and doesn't gossip each layer right "
-                "after "
-                "its gradient; for DDP, use \"allreduce\" with average = \"gradients\", and in a "
-                "custom "
-                "rule, set adapts_by_layer");
+                "after its gradient; for DDP, use \"allreduce\", and in a custom rule, set "
+                "adapts_by_layer");
     if (network.loss.probability == 0)
       add(table,
           {{"loss.kind", is_set(network.loss, &sim::Loss::kind)},

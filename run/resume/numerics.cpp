@@ -38,7 +38,7 @@ bool trains_custom_model(const Scenario& scenario, const Assembly&) {
 // custom model is averaged, and which follows a client.
 bool has_owned_state(const Scenario& scenario, const Assembly& parts) {
   const auto averages = [](const PhaseParts& phase) {
-    return round_of(phase.algorithm).average_buffers;
+    return round_of(phase.algorithm).averages_buffers();
   };
   return trains_custom_model(scenario, parts) &&
          (std::ranges::any_of(parts.phases, averages) ||

@@ -129,7 +129,7 @@ AlgorithmConfig exact_version(AlgorithmConfig algorithm) {
       throw base::InputError({.key = "algorithm.local_epochs",
                               .what = "the study's baseline is an all-reduce in every step",
                               .allowed = "expected a period instead"});
-    return {.rule = sim::Centralized::Config{}};
+    return {.rule = sim::Centralized::Config{sim::Centralized::Average::kParameters}};
   }
   algorithm.control = {.by = sim::TargetDistance{0}};
   algorithm.gossip_rounds = 1;
@@ -239,7 +239,6 @@ std::string arm_table(const StudyDesign& design, const std::string& name,
 std::string ddp_table(const StudyDesign& design) {
   const Scenario ddp = scheduled(design, without_gossip(design, true));
   std::string text = arm_table(design, design.ddp_arm, ddp);
-  if (ddp.optimizer.clip_after_average) text += "set.optimizer.clip_after_average = true\n";
   if (const auto rate = design.options.ddp_learning_rate)
     text += fmt::format("axes.optimizer.learning_rate.peak = [{}]\n", *rate);
   return text;
@@ -254,6 +253,15 @@ void check_ddp_learning_rate(const Scenario& scenario, const StudyOptions& optio
     if (phase.optimizer && phase.optimizer->learning_rate)
       options.reject(name, "wouldn't apply to the phases that have their own learning rate",
                      "give these phases a learning_rate_factor instead");
+}
+
+// The size of a neural network is known only once it is built.
+bool may_have_buckets(const Scenario& scenario) {
+  const scenarios::NetworkConfig& network = scenario.cluster.network;
+  if (network.bucket || network.server_bandwidth) return network.bucket > base::Bytes{};
+  if (const auto size = scenario.cluster.message_size) return *size > sim::kDdpBucket;
+  const auto* quadratic = std::get_if<models::QuadraticConfig>(&scenario.workload);
+  return quadratic == nullptr || base::Bytes{8 * quadratic->dimension} > sim::kDdpBucket;
 }
 
 std::vector<std::string> ddp_differences(const StudyDesign& design) {
@@ -275,17 +283,12 @@ std::vector<std::string> ddp_differences(const StudyDesign& design) {
 StudySubject load_study_subject(const scenarios::NamedText& source,
                                 const std::vector<std::string>& overrides) {
   const std::string file = source.file.string();
-  description::Value written = description::parse_document(source.text, file);
+  const description::Value written = description::parse_document(source.text, file);
   if (find_value(written, "base") != nullptr && find_value(written, "topology") == nullptr)
     base::refuse_file(file, "is a sweep, not a scenario",
                       "a study derives its own sweep, so pass the base scenario of this one");
-  StudySubject subject{
-      file, scenarios::parse_scenario(source.text, {file, source.file.parent_path()}, overrides)};
-  description::Report ignored(std::vector<std::string>(overrides.size() + 1));
-  description::apply_overrides(written, overrides, ignored);
-  description::move_keys(written, scenarios::moved_scenario_keys(), ignored);
-  subject.names_collective = find_value(written, "cluster.network.collective") != nullptr;
-  return subject;
+  return {file,
+          scenarios::parse_scenario(source.text, {file, source.file.parent_path()}, overrides)};
 }
 
 std::vector<std::uint64_t> StudyDesign::seeds(std::uint64_t offset) const {
@@ -320,15 +323,11 @@ StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
       ++control.max_rounds;
   baseline.algorithm = {};  // runs share a phase only if they differ in [[phase]] alone
   baseline.output.path.reset();
-  baseline.optimizer.clip_after_average = false;  // only DDP has a mean gradient
+  baseline.optimizer.clip_after_average.reset();
   baseline.run.rounds = baseline.run.evaluate_every_rounds = std::nullopt;  // their steps remain
-  scenarios::NetworkConfig& network = baseline.cluster.network;
-  if (!subject.names_collective && !network.server_bandwidth &&
-      !std::holds_alternative<sim::StoreFabric>(network.fabric))
-    network.collective = sim::AllReduce::kFastest;
   select_phases(scenario, design);
   design.ddp_differences = ddp_differences(design);
-  if (!design.ddp_differences.empty() || network.bucket.count > 0)
+  if (!design.ddp_differences.empty() || may_have_buckets(baseline))
     design.ddp_arm = "all-reduce-gradients";
   check_arms(design);
   add_notes(subject, design);
@@ -369,17 +368,15 @@ Scenario scheduled(const StudyDesign& design, const PhaseSchedule& schedule) {
   if (gossips(schedule)) scenario.seed += kFreshSeedOffset;
   for (const ScheduledPhase& choice : schedule)
     if (choice.is_ddp)
-      scenario.phase[choice.index].algorithm =
-          AlgorithmConfig{.rule = sim::Centralized::Config{sim::Centralized::Average::kGradients}};
+      scenario.phase[choice.index].algorithm = AlgorithmConfig{.rule = sim::Centralized::Config{}};
   for (const StudiedPhase& phase : design.phases)
     if (const ScheduledPhase& choice = schedule.at(phase.index); choice.distance)
       scenario = with_gossip(std::move(scenario), phase, sim::TargetDistance{*choice.distance});
     else if (choice.gossips)
       scenario = with_gossip(std::move(scenario), phase, sim::NoControl{});
   if (!std::ranges::all_of(schedule, &ScheduledPhase::is_ddp)) return scenario;
-  scenarios::OptimizerConfig& optimizer = scenario.optimizer;
-  optimizer.clip_after_average = optimizer.clip_norm > 0;
-  if (const auto rate = design.options.ddp_learning_rate) optimizer.learning_rate.peak = *rate;
+  if (const auto rate = design.options.ddp_learning_rate)
+    scenario.optimizer.learning_rate.peak = *rate;
   return scenario;
 }
 

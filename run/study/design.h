@@ -54,7 +54,6 @@ struct StudyOptions : CriterionOptions {
 struct StudySubject {
   std::string file;  ///< names it in messages
   scenarios::Scenario scenario;
-  bool names_collective = false;  ///< whether the user has chosen the all-reduce
 };
 
 /// Parses a scenario with "key=value" overrides. Throws InputError.

@@ -40,7 +40,7 @@ void avoid_former_ddp(StudyDesign& design, const fs::path& folder) {
   ignored.of([&] {
     const std::string text =
         results::read_result(first, results::Contents::kWithoutEvents).scenario;
-    if (!scenarios::stored_scenario(text, first.string()).optimizer.clip_after_average)
+    if (scenarios::stored_scenario(text, first.string()).optimizer.clip_after_average == false)
       design.ddp_arm += "-clipped";
   });
 }
@@ -132,7 +132,7 @@ std::string Study::recommended_text() const {
   std::string text(kMark);
   for (const std::string& sentence : summary_of(*answer_, design_))
     text += fmt::format("# {}\n", base::printable(sentence));
-  return text + short_toml(without_secrets(as_single_run(scheduled(design_, answer_->schedule))));
+  return text + to_toml(without_secrets(as_single_run(scheduled(design_, answer_->schedule))));
 }
 
 // The JSON file is last, so the others are there if it is.

@@ -107,15 +107,9 @@ RankedGraph rank_graph(const topologies::TopologySpec& spec, const sim::Cluster&
   return graph;
 }
 
-// If the graphs' messages pay NCCL's costs, so does the all-reduce.
-sim::AllReduce ranked_all_reduce(const sim::Cluster& cluster) {
-  return sends_with_nccl(cluster) ? sim::AllReduce::kNccl : sim::AllReduce::kFastest;
-}
-
 // Its suggested order is that of a ring.
 RankedGraph rank_all_reduce(sim::Cluster cluster, const Eigen::MatrixXd& costs) {
   RankedGraph graph{"all-reduce", 1, 1};
-  cluster.all_reduce = ranked_all_reduce(cluster);
   cluster.server_bandwidth.reset();
   check_all_reduce(cluster);
   const topologies::Topology ring = topologies::make_topology(topologies::parse_topology_spec(
@@ -139,10 +133,13 @@ Overrides plain_run_overrides(const scenarios::Scenario& scenario, const sim::Cl
     all = step_time_overrides(scenario, cluster.step_time);  // they include the costliest optimizer
   if (!scenario.phase.empty()) all.emplace_back("phase=[]");
   if (scenario.run.end_after_phase > 0) all.emplace_back("run.end_after_phase=0");
-  if (scenario.optimizer.clip_after_average) all.emplace_back("optimizer.clip_after_average=false");
+  if (scenario.optimizer.clip_after_average == true)
+    all.emplace_back("optimizer.clip_after_average=auto");
   if (!std::holds_alternative<sim::AllMembers>(config.members))
     all.emplace_back("cluster.members={kind=\"all\"}");
-  if (cluster.bucket.count > 0) all.emplace_back("cluster.network.bucket=\"0B\"");
+  if (cluster.gradient_bucket().count > 0 &&
+      (cluster.bucket || cluster.message_size > sim::kDdpBucket))
+    all.emplace_back("cluster.network.bucket=\"0B\"");
   if (config.clients > cluster.nodes)
     all.push_back(fmt::format("cluster.clients={}", cluster.nodes));
   if (!config.client_state.tensors.empty()) all.emplace_back("cluster.client_state.tensors=[]");
@@ -150,22 +147,21 @@ Overrides plain_run_overrides(const scenarios::Scenario& scenario, const sim::Cl
 }
 
 // Adds the keys other than the row's topology and algorithm.
-void complete_overrides(RankedGraph& graph, scenarios::Scenario scenario, const Overrides& plain,
-                        sim::AllReduce collective) {
+void complete_overrides(RankedGraph& graph, scenarios::Scenario scenario, const Overrides& plain) {
   if (graph.steps == 0) return;
   scenarios::NetworkConfig& network = scenario.cluster.network;
   const bool is_all_reduce = !graph.collective.empty(), moves = !graph.hosts.empty();
   std::vector<std::string> keys;
   // A scenario that lists its hosts has no servers for a hierarchical all-reduce.
-  if ((is_all_reduce && graph.collective != "store") ||
-      (moves && network.collective == sim::AllReduce::kHierarchical &&
-       !std::holds_alternative<sim::RegionFabric>(network.fabric)))
+  if (moves && network.collective == sim::AllReduce::kHierarchical &&
+      !std::holds_alternative<sim::RegionFabric>(network.fabric)) {
     keys.emplace_back("cluster.network.collective");
+    network.collective = sim::AllReduce::kRing;
+  }
   if (moves) keys.emplace_back("cluster.network.hosts");
   // An override can remove a key only by replacing its table.
   if (is_all_reduce && network.server_bandwidth) keys = {"cluster.network"};
-  network.collective = collective;
-  network.bucket = {};
+  network.bucket = base::Bytes{};
   network.hosts = graph.hosts;
   if (std::exchange(network.server_bandwidth, std::nullopt)) network.links.clear();
   graph.overrides.push_back(fmt::format("run.steps={}", graph.steps));
@@ -188,7 +184,7 @@ sim::Cluster cluster_to_rank(scenarios::Scenario scenario, const std::string& fi
                         "set both cluster.step_time and cluster.message_size");
     sim::AllReduce& collective = scenario.cluster.network.collective;
     if (collective == sim::AllReduce::kBackend)
-      collective = sim::AllReduce::kRing;  // it is unknown
+      collective = sim::AllReduce::kNccl;  // PyTorch's default for GPUs
     return make_cluster(scenario, {}, {});
   }
   if (results::is_hdf5(file))
@@ -216,7 +212,7 @@ std::vector<std::string> ranking_notes(const scenarios::Scenario& scenario,
                                        const sim::Cluster& cluster) {
   const scenarios::ClusterConfig& config = scenario.cluster;
   std::vector<std::string> notes =
-      unchecked_notes(cluster, ranked_all_reduce(cluster), cluster.message_size);
+      unchecked_notes(cluster, cluster.all_reduce, cluster.message_size);
   if (scenario.script)
     notes.emplace_back(
         "a script chooses its own algorithm, so the suggested keys are for a scenario with a "
@@ -225,7 +221,7 @@ std::vector<std::string> ranking_notes(const scenarios::Scenario& scenario,
     notes.emplace_back(
         "no order is suggested, since consecutive nodes fill cluster.network.servers; with "
         "regions, list the servers of each together in `placement`");
-  if (cluster.bucket.count > 0)
+  if (cluster.bucket > base::Bytes{})
     notes.emplace_back("cluster.network.bucket is ignored: no row overlaps with the backward pass");
   if (cluster.loss.is_final())
     notes.emplace_back(
@@ -296,8 +292,7 @@ ClusterRanking rank_on_cluster(const scenarios::Scenario& scenario, const Rankin
     return graph.steps == 0 ? std::numeric_limits<double>::infinity() : graph.best_seconds;
   });
   const Overrides plain = plain_run_overrides(scenario, cluster);
-  for (RankedGraph& graph : graphs)
-    complete_overrides(graph, scenario, plain, ranked_all_reduce(cluster));
+  for (RankedGraph& graph : graphs) complete_overrides(graph, scenario, plain);
   ClusterRanking ranking{graphs, ranking_notes(scenario, cluster)};
   if (options.gossip_rounds > kMaxSuggestedRounds)
     ranking.notes.push_back(fmt::format(

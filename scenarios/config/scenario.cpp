@@ -34,6 +34,11 @@ std::optional<std::int64_t> steps_per_epoch(const WorkloadConfig& workload, int 
   return steps == 0 && has_small_shards ? 1 : steps;
 }
 
+bool averages_gradients(const AlgorithmConfig& algorithm) {
+  const auto* config = std::get_if<sim::Centralized::Config>(&algorithm.rule);
+  return config != nullptr && config->average == sim::Centralized::Average::kGradients;
+}
+
 sim::RoundConfig round_of(const AlgorithmConfig& algorithm) {
   const auto* own = std::get_if<sim::FedAvg::Config>(&algorithm.rule);
   if (own == nullptr) return algorithm.round;

@@ -85,9 +85,10 @@ struct NetworkConfig {
   std::optional<base::Bandwidth> bandwidth;        ///< B
   sim::Sharing sharing = sim::Sharing::kNic;
   base::Duration overhead{};                          ///< sender's CPU time per message
-  sim::AllReduce collective = sim::AllReduce::kRing;  ///< used for all exact averages
-  /// Size of the gradient buckets that are all-reduced during the backward pass; 0: no overlap.
-  base::Bytes bucket = {};
+  sim::AllReduce collective = sim::AllReduce::kNccl;  ///< the library of averages and messages
+  /// Size of the buckets that are sent during the backward pass; 0: no overlap. By default, only an
+  /// all-reduce of gradients has buckets (sim::Cluster::bucket).
+  std::optional<base::Bytes> bucket = {};
   sim::Loss loss = {};
   // Used only with Sharing::kFlows:
   sim::FabricConfig fabric = {};  ///< a star by default
@@ -182,11 +183,12 @@ std::optional<std::int64_t> steps_per_epoch(const WorkloadConfig& workload, int 
 /// The local optimizer. Hyperparameters follow PyTorch's conventions.
 struct OptimizerConfig {
   sim::Optimizer rule = {};  ///< the optimizer and its hyperparameters
-  double clip_norm = 0;      ///< maximum norm of a node's gradient; 0: no clipping
+  double clip_norm = 0;      ///< maximum norm of a gradient; 0: no clipping
   bool decay_norms_and_biases = true;
   bool foreach = true;  ///< multi-tensor kernels; affects only simulated time
   sim::LearningRate learning_rate = {};
-  bool clip_after_average = false;  ///< `clip_norm` applies to the mean gradient of an all-reduce
+  /// Whether `clip_norm` applies to the mean gradient of an all-reduce, as it does by default.
+  std::optional<bool> clip_after_average = {};
   bool operator==(const OptimizerConfig&) const = default;
 };
 
@@ -204,6 +206,8 @@ struct AlgorithmConfig {
   bool operator==(const AlgorithmConfig&) const = default;
 };
 
+/// Returns whether the algorithm is DDP, an all-reduce of gradients.
+bool averages_gradients(const AlgorithmConfig& algorithm);
 /// Returns the keys of the algorithm's round.
 sim::RoundConfig round_of(const AlgorithmConfig& algorithm);
 /// Creates the algorithm's rule as it runs in these rounds.

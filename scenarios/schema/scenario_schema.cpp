@@ -358,31 +358,34 @@ Format<NetworkConfig> network() {
           {.name = "host_bandwidth",
            .doc = "rate at which a sender's CPU serializes and copies its messages, one at a time, "
                   "before they leave its server"})
-      .add(&NetworkConfig::collective,
-           choice<sim::AllReduce>({{"ring", sim::AllReduce::kRing},
-                                   {"hierarchical", sim::AllReduce::kHierarchical},
-                                   {"halving_doubling", sim::AllReduce::kHalvingDoubling},
-                                   {"recursive_doubling", sim::AllReduce::kRecursiveDoubling},
-                                   {"fastest", sim::AllReduce::kFastest},
-                                   {"pipelined_ring", sim::AllReduce::kPipelinedRing},
-                                   {"nccl", sim::AllReduce::kNccl},
-                                   {"butterfly", sim::AllReduce::kButterfly},
-                                   {"backend", sim::AllReduce::kBackend},
-                                   {"gloo", sim::AllReduce::kGloo}}),
-           {.name = "collective",
-            .doc =
-                "all-reduce algorithm; `nccl`: NCCL's rings and trees, and its costs for all other "
-                "messages too; `gloo`: gloo's ring; `butterfly`: all-to-all, as "
-                "in hivemind; `hierarchical`: rings in, then between servers, or else regions; "
-                "`fastest`: the fastest of all but `gloo`; `backend`, the default of scripts: "
-                "`nccl` or `gloo` for these backends, and otherwise `ring`",
-            .former = {{"algorithm.collective"}, {"phase.*.algorithm.collective"}}})
-      .add(&NetworkConfig::bucket, bytes(),
+      .add(
+          &NetworkConfig::collective,
+          choice<sim::AllReduce>({{"ring", sim::AllReduce::kRing},
+                                  {"hierarchical", sim::AllReduce::kHierarchical},
+                                  {"halving_doubling", sim::AllReduce::kHalvingDoubling},
+                                  {"recursive_doubling", sim::AllReduce::kRecursiveDoubling},
+                                  {"fastest", sim::AllReduce::kFastest},
+                                  {"pipelined_ring", sim::AllReduce::kPipelinedRing},
+                                  {"nccl", sim::AllReduce::kNccl},
+                                  {"butterfly", sim::AllReduce::kButterfly},
+                                  {"backend", sim::AllReduce::kBackend},
+                                  {"gloo", sim::AllReduce::kGloo}}),
+          {.name = "collective",
+           .doc =
+               "communication library or all-reduce algorithm; `nccl`: NCCL's rings and trees, and "
+               "its costs for all other messages too; `gloo`: likewise for gloo; `ring`: the "
+               "textbook ring; `butterfly`: all-to-all, as "
+               "in hivemind; `hierarchical`: rings in, then between servers, or else regions; "
+               "`fastest`: the fastest of all but `gloo`; `backend`, the default of scripts: "
+               "`nccl` or `gloo` for these backends, and otherwise `ring`",
+           .former = {{"algorithm.collective"}, {"phase.*.algorithm.collective"}}})
+      .add(&NetworkConfig::bucket, or_auto(bytes()),
            {.name = "bucket",
             .doc =
-                "size of the buckets that are sent during the backward pass, 25 MB in PyTorch DDP; "
-                "0: communication follows the backward pass. It applies to an all-reduce of "
-                "gradients, and to gossip right after the update, as in `dsgd`"})
+                "size of the buckets that are sent during the backward pass; `auto`: DDP's 25 MiB "
+                "for an all-reduce of gradients, unless one bucket is faster; 0: communication "
+                "follows the backward pass. A size also applies to gossip right after the "
+                "update, as in `dsgd`"})
       .add(&NetworkConfig::server_bandwidth, optional(bandwidth(), "no server"),
            {.name = "server_bandwidth",
             .doc = "bandwidth of a parameter server's link in each direction, which all nodes "

@@ -24,11 +24,12 @@ Fields<OptimizerConfig> common_keys() {
   return Fields<OptimizerConfig>()
       .add(&OptimizerConfig::clip_norm, number({.least = 0, .most = 1e12}),
            {.name = "clip_norm",
-            .doc = "gradient clipping: maximum norm of a node's gradient; 0: no clipping"})
-      .add(&OptimizerConfig::clip_after_average, flag(),
-           {.name = "clip_after_average",
-            .doc = "apply `clip_norm` to the averaged gradient, as with DistributedDataParallel; "
-                   "needs the algorithm `allreduce` with `average = \"gradients\"`"})
+            .doc = "gradient clipping: maximum norm of a gradient; 0: no clipping"})
+      .add(
+          &OptimizerConfig::clip_after_average, or_auto(flag()),
+          {.name = "clip_after_average",
+           .doc = "apply `clip_norm` to the mean gradient instead of each node's; `auto`: wherever "
+                  "`allreduce` averages gradients, as with DistributedDataParallel"})
       .add(&OptimizerConfig::decay_norms_and_biases, flag(),
            {.name = "decay_norms_and_biases",
             .doc = "whether weight decay also applies to biases and normalization layers, that is, "

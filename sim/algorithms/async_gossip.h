@@ -30,6 +30,7 @@
 // Complexity: O(degree) per step; 16 bytes per edge and node.
 #pragma once
 
+#include <bit>
 #include <cstdint>
 #include <memory>
 #include <variant>
@@ -130,7 +131,10 @@ class PieceExchanges {
       : graph_(graph),
         pieces_(pieces),
         seed_(seed),
-        received_(static_cast<std::size_t>(graph.nodes())) {}
+        received_(static_cast<std::size_t>(graph.nodes())) {
+    if (pieces_.copies == 0)
+      pieces_.copies = static_cast<std::uint32_t>(std::bit_width(received_.size() - 1));
+  }
 
   void offer(NodeId node, std::uint32_t step, Outbox& outbox);
   void receive(NodeId node, const MessageReceived& message, Outbox& outbox);

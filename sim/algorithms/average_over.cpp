@@ -8,11 +8,9 @@
 
 namespace consim::sim {
 
-description::Format<std::optional<AverageOver>> average_over_format() {
-  return description::optional(
-      description::choice<AverageOver>(
-          {{"nodes", AverageOver::kNodes}, {"senders", AverageOver::kSenders}}),
-      "all nodes");
+description::Format<AverageOver> average_over_format() {
+  return description::choice<AverageOver>(
+      {{"nodes", AverageOver::kNodes}, {"senders", AverageOver::kSenders}});
 }
 
 void mix_over_senders(const RuleStep& step, std::span<const Received> messages, FunctionCall mean,

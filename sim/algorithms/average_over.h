@@ -5,7 +5,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <span>
 
 #include "base/description/forward.h"
@@ -16,13 +15,12 @@ namespace consim::sim {
 /// The divisor of each entry: the number of all nodes, or of those that sent the entry.
 enum class AverageOver : std::uint8_t { kNodes, kSenders };
 
-/// Returns the format of the key. Omitting it means kNodes, with a note.
-description::Format<std::optional<AverageOver>> average_over_format();
+description::Format<AverageOver> average_over_format();
 inline constexpr const char* kAverageOverDoc =
     "`senders` divides each entry by the number of nodes that sent it, like the authors' code; "
     "`nodes` divides it by the number of all nodes";
 
-inline Mixing mixing_for(std::optional<AverageOver> over) {
+inline Mixing mixing_for(AverageOver over) {
   return over == AverageOver::kSenders ? Mixing(ByEdge{}) : Mixing(ByWeights{});
 }
 

@@ -30,7 +30,8 @@ void ExactAverages::join(NodeId node, Tag tag, const ExchangePlan& plan, Outbox&
   const Join intent{.tag = tag,
                     .variables = what.variables,
                     .parts = what.slice.count,
-                    .weight = weight_ ? weight_(node, tag.step) : 1};
+                    .weight = weight_ ? weight_(node, tag.step) : 1,
+                    .is_free = what.is_setup && tag.step == 0};
   if (what.order == Order::kAdaptThenCombine && tag.step >= first_quorum_step_)
     quorum_.join(intent, outbox);
   else

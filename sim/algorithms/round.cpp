@@ -28,8 +28,9 @@ class InRounds final : public Rule {
   InRounds(std::unique_ptr<const Rule> rule, const RoundConfig& round, Variables& variables)
       : rule_(std::move(rule)),
         period_(round.period.value_or(rule_->period())),
-        buffers_(round.average_buffers ? VariableSet(variables.declare_buffers()) : VariableSet()),
-        has_server_(suits_server(*rule_)) {
+        buffers_(round.averages_buffers() ? VariableSet(variables.declare_buffers())
+                                          : VariableSet()),
+        has_server_(round.is_set() && suits_server(*rule_)) {
     const auto has_model = [](const Exchange& one) { return one.variables.has(kModel); };
     adds_opening_ =
         has_server_ && rule_->variables().size() == 0 &&
@@ -130,7 +131,7 @@ std::optional<RoundRefusal> refused_buffers(const Rule& rule) {
 }  // namespace
 
 std::optional<RoundRefusal> refused_round(const Rule& rule, const RoundConfig& round) {
-  if (round == RoundConfig{}) return {};
+  if (!round.is_set()) return {};
   if (is_asynchronous(rule.mixing()))
     return RoundRefusal{{"is asynchronous, so it has no rounds", "a synchronous algorithm"},
                         "kind"};
@@ -142,12 +143,12 @@ std::optional<RoundRefusal> refused_round(const Rule& rule, const RoundConfig& r
                         "optimizer_state"};
   if (round.local_epochs)
     if (auto refusal = refused_epochs(rule)) return refusal;
-  return round.average_buffers ? refused_buffers(rule) : std::nullopt;
+  return round.average_buffers == true ? refused_buffers(rule) : std::nullopt;
 }
 
 std::unique_ptr<const Rule> in_rounds(std::unique_ptr<const Rule> rule, const RoundConfig& round,
                                       Variables& variables) {
-  if (round == RoundConfig{}) return rule;
+  if (!round.is_set() && !round.averages_buffers()) return rule;
   return std::make_unique<InRounds>(std::move(rule), round, variables);
 }
 

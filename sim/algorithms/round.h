@@ -39,9 +39,20 @@ struct RoundConfig {
   std::optional<int> local_epochs = {};
   bool drop_last = false;
   ClientWeights weights = ClientWeights::kUniform;
-  OptimizerState optimizer_state = OptimizerState::kNode;
-  bool average_buffers = false;
+  std::optional<OptimizerState> optimizer_state = {};
+  std::optional<bool> average_buffers = {};
+  /// What the run chooses for the two keys above if they are "auto" (run/assembly/client_owners.h).
+  OptimizerState implied_optimizer_state = OptimizerState::kNode;
+  bool implied_buffers = false;
   bool operator==(const RoundConfig&) const = default;
+
+  OptimizerState optimizer() const { return optimizer_state.value_or(implied_optimizer_state); }
+  bool averages_buffers() const { return average_buffers.value_or(implied_buffers); }
+  /// Returns whether a key asks for more than the rule's own rounds.
+  bool is_set() const {
+    return period || local_epochs || weights != ClientWeights::kUniform ||
+           optimizer_state > OptimizerState::kNode || average_buffers == true;
+  }
 };
 
 /// A key of the round that a rule can't honor.

@@ -1,6 +1,9 @@
 // The scenario keys of a round (round.h), for any struct with the members of RoundConfig.
 #pragma once
 
+#include <string>
+#include <type_traits>
+
 #include "base/description/fields.h"
 #include "sim/algorithms/round.h"
 
@@ -9,6 +12,17 @@ namespace consim::sim {
 template <class Config>
 description::Fields<Config> round_keys() {
   using namespace description;
+  // FedAvg has its published values instead of "auto".
+  constexpr bool kHasAuto = std::is_same_v<Config, RoundConfig>;
+  const auto format = [](const auto& own) {
+    if constexpr (kHasAuto)
+      return or_auto(own);
+    else
+      return own;
+  };
+  const auto doc = [](const std::string& text, const char* automatic) {
+    return kHasAuto ? text + "; `auto`: " + automatic : text;
+  };
   return Fields<Config>()
       .add(&Config::local_epochs, optional(integer<int>(1, 1'000'000), "period applies"),
            {.name = "local_epochs",
@@ -26,17 +40,20 @@ description::Fields<Config> round_keys() {
             .doc = "weight of a client in averages and in gossip; `samples`: its number of "
                    "training samples, as in FedAvg"})
       .add(&Config::optimizer_state,
-           choice<OptimizerState>({{"node", OptimizerState::kNode},
-                                   {"fresh", OptimizerState::kFresh},
-                                   {"client", OptimizerState::kClient}}),
+           format(choice<OptimizerState>({{"node", OptimizerState::kNode},
+                                          {"fresh", OptimizerState::kFresh},
+                                          {"client", OptimizerState::kClient}})),
            {.name = "optimizer_state",
-            .doc = "optimizer state, such as momentum, at the start of a round; `node`: that "
-                   "of the node's last round; `fresh`: that of a new optimizer; `client`: that "
-                   "of the client's last round"})
-      .add(&Config::average_buffers, flag(),
+            .doc = doc("optimizer state, such as momentum, at the start of a round; `node`: that "
+                       "of the node's last round; `fresh`: that of a new optimizer; `client`: that "
+                       "of the client's last round",
+                       "`client` with client sampling, or `fresh` with a quorum or a delay")})
+      .add(&Config::average_buffers, format(flag()),
            {.name = "average_buffers",
-            .doc = "also send and average the model's buffers, such as batch-norm statistics, at "
-                   "the end of each round"})
+            .doc =
+                doc("also send and average the model's buffers, such as batch-norm statistics, at "
+                    "the end of each round",
+                    "with client sampling")})
       .check([](Config& config, const Given& given) {
         if (config.local_epochs)
           return !given.has("period") || given.refuse("local_epochs", "given together with period",

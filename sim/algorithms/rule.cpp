@@ -55,8 +55,10 @@ std::vector<StepKind> step_kinds(const Rule& rule) {
 topologies::MixingSequence matrices_of(const Rule& rule, const topologies::Topology& topology) {
   const Mixing mixing = rule.mixing();
   const auto* fragments = std::get_if<ByPieces>(&mixing);
-  if (fragments == nullptr || !fragments->virtual_nodes) return topology.mixing;
-  auto graph = std::get<topologies::Epidemic>(topology.spec.family);
+  const auto* epidemic = std::get_if<topologies::Epidemic>(&topology.spec.family);
+  if (fragments == nullptr || !fragments->virtual_nodes || epidemic == nullptr)
+    return topology.mixing;
+  topologies::Epidemic graph = *epidemic;
   graph.nodes = topology.mixing.nodes();  // with churn, the spec may include absent nodes
   return topologies::on_virtual_nodes(graph, fragments->count);
 }

@@ -76,6 +76,7 @@ struct Exchange {
   /// Delay of an exact average in steps: nodes keep training, and apply the result at the end of
   /// the step that many steps later, or at the end of the phase.
   std::uint32_t delay = 0;
+  bool is_setup = false;  ///< whether an exact average is free in the first step of a run
   bool operator==(const Exchange&) const = default;
 };
 
@@ -187,7 +188,7 @@ struct AgedModels {};
 /// Average with the model fragments that random neighbors send.
 struct RandomPieces {
   std::uint32_t count = 1;   ///< number of fragments
-  std::uint32_t copies = 1;  ///< number of neighbors that receive each fragment
+  std::uint32_t copies = 1;  ///< number of neighbors that receive each fragment; 0: ⌈log₂ n⌉
   bool is_random = false;    ///< see Slice
   bool drops_stale = false;  ///< see Send::expires
 };
@@ -254,7 +255,8 @@ class Rule;
 /// Returns the kinds of steps that a phase has after its first step, or all those of a Schedule.
 std::vector<StepKind> step_kinds(const Rule& rule);
 /// Returns the matrices that the rule mixes with: the topology's, or with ByPieces::virtual_nodes
-/// those of topologies/virtual_nodes.h. Requires that the rule accepts the topology.
+/// on an epidemic graph those of topologies/virtual_nodes.h. Requires that the rule accepts the
+/// topology.
 topologies::MixingSequence matrices_of(const Rule& rule, const topologies::Topology& topology);
 
 /// The reason why an algorithm rejects a topology or an optimizer.

@@ -34,6 +34,8 @@ struct NcclNetwork {
 
 struct ClientSpeeds;
 
+inline constexpr base::Bytes kDdpBucket{25 << 20};  ///< PyTorch's default `bucket_cap_mb`
+
 struct Cluster {
   int nodes = 1;
   std::uint64_t seed = 0;
@@ -50,9 +52,10 @@ struct Cluster {
   int group = 1;  ///< nodes per server (CollectiveSize::group)
   /// Rate of summing received data.
   base::Bandwidth reduction{std::numeric_limits<double>::infinity()};
-  /// Gradient bucket size, for overlapping the all-reduce with the backward pass; 0 disables the
-  /// overlap.
-  base::Bytes bucket = {};
+  /// Size of the buckets that are sent during the backward pass; 0 disables the overlap. Without a
+  /// size, an all-reduce of gradients has kDdpBucket unless one bucket is faster, and gossip has
+  /// none.
+  std::optional<base::Bytes> bucket = base::Bytes{};
   base::Bytes message_size = {};  ///< size of one uncompressed variable on the wire
   /// Fraction of a step that its last micro-batch takes. Only that backward pass can overlap.
   double last_micro_batch = 1;
@@ -64,6 +67,9 @@ struct Cluster {
   /// Returns the client that a node runs in a step. Null if node i runs client i.
   std::function<base::NodeId(base::NodeId, std::int64_t)> client = {};
   int servers = 0;  ///< number of nodes that compute no gradients, in an asynchronous run
+
+  base::Bytes gossip_bucket() const { return bucket.value_or(base::Bytes{}); }
+  base::Bytes gradient_bucket() const { return bucket.value_or(kDdpBucket); }
   /// Replaces `step_time` if sampled clients are stragglers: one value per client, or none.
   std::vector<base::Duration> client_step_time = {};
 };

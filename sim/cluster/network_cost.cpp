@@ -264,9 +264,9 @@ CollectiveCost all_gather_cost(const Cluster& cluster, AllReduce kind, base::Byt
 }
 
 CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes size) {
-  if (cluster.bucket.count == 0 || size <= cluster.bucket)
-    return all_reduce_cost(cluster, kind, size);
-  const std::int64_t buckets = base::divide_up(size.count, cluster.bucket.count);
+  const base::Bytes bucket = cluster.gradient_bucket();
+  if (bucket.count == 0 || size <= bucket) return all_reduce_cost(cluster, kind, size);
+  const std::int64_t buckets = base::divide_up(size.count, bucket.count);
   CollectiveCost cost = all_reduce_cost(cluster, kind, {base::divide_up(size.count, buckets)});
   const double backward =
       base::seconds(std::ranges::max(cluster.step_time)) * cluster.last_micro_batch * 2 / 3;
@@ -276,7 +276,9 @@ CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes
   for (base::Bytes* bytes : {&cost.bytes_sent, &cost.even, &cost.odd}) bytes->count *= buckets;
   for (base::Bytes& bytes : cost.by_node) bytes.count *= buckets;
   cost.breakdown.repeat(buckets);
-  return cost;
+  if (cluster.bucket) return cost;
+  CollectiveCost whole = all_reduce_cost(cluster, kind, size);
+  return whole.duration <= cost.duration ? whole : cost;
 }
 
 CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Bytes size) {

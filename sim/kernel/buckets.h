@@ -33,12 +33,12 @@ struct Buckets {
   std::vector<NodeId> receivers = {};
 
   Buckets() = default;
-  /// `compute` is the time of the whole step. Requires cluster.bucket < size.
+  /// `compute` is the time of the whole step. Requires gossip_bucket() < size.
   Buckets(const Cluster& cluster, Tag round, base::Bytes size, base::Duration compute,
           std::span<const NodeId> to)
       : tag(round),
-        count(static_cast<std::uint32_t>(
-            std::min(kMaxBucketsPerMessage, base::divide_up(size.count, cluster.bucket.count)))),
+        count(static_cast<std::uint32_t>(std::min(
+            kMaxBucketsPerMessage, base::divide_up(size.count, cluster.gossip_bucket().count)))),
         each{size.count / count},
         work(compute),
         backward(share(compute, cluster.last_micro_batch * 2 / 3)),

@@ -30,7 +30,7 @@ Collectives::Progress Collectives::join(const Contribution& from, const Join& wh
     found->weights.resize(found->versions.size(), 1);
     found->weights[place] = what.weight;
   }
-  if (server_ && what.operand == Operand::kAverage && group.empty())
+  if (server_ && what.operand == Operand::kAverage && group.empty() && !what.is_free)
     return upload(node, *found, now, outages);
   const std::int64_t all = group.empty() ? members_.count(what.tag.step) : std::ssize(group);
   if (++found->joined == all && (what.quorum == 0 || free_at(group) <= now))
@@ -190,7 +190,7 @@ CollectiveCost Collectives::average_cost(const Cluster& some, const Join& what,
 CollectiveCost Collectives::cost_of(const Open& collective) {
   const Join& what = collective.what;
   const bool averages = what.operand == Operand::kAverage;
-  if (!averages && what.size.count == 0) return {};
+  if (what.is_free || (!averages && what.size.count == 0)) return {};
   const AllReduce kind = averages ? cluster_.all_reduce : AllReduce::kRecursiveDoubling;
   const base::Bytes size = averages ? sizes_.of(what.variables, what.parts) : what.size;
   const bool is_early = averages && (what.variables & sizes_.early) == what.variables;

@@ -51,7 +51,7 @@ Engine::Engine(const Cluster& cluster, Parts parts)
       nodes_(static_cast<std::size_t>(cluster.nodes)),
       collectives_(cluster, sizes_),
       rendezvous_(cluster.nodes),
-      buckets_(cluster.bucket.count > 0 ? nodes_.size() : 0),
+      buckets_(cluster.gossip_bucket().count > 0 ? nodes_.size() : 0),
       outbox_(parts.swarm ? Outbox::For::kLearning : Outbox::For::kTimingOnly, this) {
   CONSIM_ASSERT(cluster.nodes >= 1 && !cluster.step_time.empty(), cluster.nodes);
   sizes_.plain = cluster.message_size;
@@ -274,7 +274,7 @@ void Engine::restore_kinds() {
 }
 
 void Engine::check_loaded() const {
-  base::require_loaded(buckets_.size() == (cluster_.bucket.count > 0 ? nodes_.size() : 0),
+  base::require_loaded(buckets_.size() == (cluster_.gossip_bucket().count > 0 ? nodes_.size() : 0),
                        "invalid buckets");
   const auto is_node = [&](NodeId id) { return id >= 0 && id < cluster_.nodes; };
   const bool has_packets = cluster_.link.sharing != Sharing::kNone;

@@ -232,7 +232,7 @@ void Engine::post(NodeId node, Rendezvous::Turn turn) {
 
 void Engine::begin_buckets(NodeId node, const Overlap& what) {
   const base::Bytes size = sizes_.of(what.variables);
-  if (buckets_.empty() || is_legacy_ || size <= cluster_.bucket ||
+  if (buckets_.empty() || is_legacy_ || size <= cluster_.gossip_bucket() ||
       (what.variables & sizes_.conditional).size() > 0)
     return;
   buckets_of(node) = {cluster_, what.tag, size, compute_time(cluster_, node, what.tag.step),

@@ -234,7 +234,6 @@ Replay::Starting Replay::take_next(Group& group) {
     posted.pop_front();
     if (posted.empty()) group.posted.erase(member);
   }
-  if (call.operation == GroupOperation::kAllReduce) ++group.all_reduces[{call.bytes.at(0).at(0)}];
   return {&group, std::move(tags), start, cost_of(group, call)};
 }
 
@@ -254,22 +253,6 @@ void Replay::run(Starting& collective) {
     at(group.members[i]).completions[tags[i].round] = {end};
     look_ahead(group.members[i]);
   }
-}
-
-base::Duration Replay::all_reduce_time(AllReduce kind) const {
-  std::vector<base::Duration> by_node(programs_.size());
-  for (const Group& group : groups_) {
-    if (group.all_reduces.empty()) continue;
-    const Cluster members = subcluster(cluster_, group.members);
-    for (const auto& [size, count] : group.all_reduces) {
-      const base::Duration time = times(count, all_reduce_cost(members, kind, size).duration);
-      for (const NodeId node : group.members) {
-        base::Duration& sum = by_node[static_cast<std::size_t>(node)];
-        sum = std::min(sum + time, base::kMaxModeledDuration);
-      }
-    }
-  }
-  return std::ranges::max(by_node);
 }
 
 Replay::GroupUse Replay::busiest_group() const {

@@ -124,12 +124,6 @@ class Replay final : private Algorithm, private Observer {
 
   /// Returns the request that the node is blocked on, if any.
   std::optional<Request> awaited(NodeId node) { return at(node).awaited; }
-  /// Returns how long the all-reduces of the busiest node would have taken with this algorithm,
-  /// each on an idle network.
-  base::Duration all_reduce_time(AllReduce kind) const;
-  base::Duration unpipelined_time() const {
-    return all_reduce_time(AllReduce::kRing) - all_reduce_time(AllReduce::kNccl);
-  }
   struct GroupUse {
     std::vector<NodeId> members = {};
     AllReduce kind = AllReduce::kRing;  ///< see GroupCost
@@ -190,7 +184,6 @@ class Replay final : private Algorithm, private Observer {
     std::map<NodeId, std::deque<Posted>> posted = {};
     std::map<GroupCall, Cost> costs = {};  ///< a cache
     base::Time free_at = base::kStart;
-    std::map<base::Bytes, std::int64_t> all_reduces = {};  ///< their number, by size
     std::map<AllReduce, base::Duration> busy = {};
     NodeId last = 0;  ///< the member that has posted last
   };

@@ -200,7 +200,8 @@ NodeGradient NodeVariables::pending_gradient(Lock& lock, NodeId id) {
                         .batch = static_cast<std::uint32_t>(node.batch),
                         .point = std::exchange(row_of(id, kGradient), kNoRow),
                         .probes = is_measured && measures_.probing_node(node.step) == id,
-                        .moments = &moments};
+                        .moments = &moments,
+                        .clip_norm = optimizer(node.step).clips_direction ? 0 : config_.clip_norm};
   if (is_measured && (moments.probed || moments.recorded)) gradient.copy = take(lock);
   node.pending = 0;
   if (measures_.nodes().has(id, node.step)) ++moments.gradients;
@@ -233,7 +234,7 @@ TaskRef NodeVariables::submit_gradient(const NodeGradient& gradient, TensorTask&
 void NodeVariables::take_gradient(Lock& lock, NodeId id) {
   if (at(id).pending == 0) return;
   const OptimizerChange& now = optimizer(step(id));
-  const bool decays_later = now.decays_parameters || config_.direction_norm > 0;
+  const bool decays_later = now.decays_parameters || now.clips_direction;
   TakeGradient task{.gradient = pending_gradient(lock, id),
                     .out = take(lock),
                     .weight_decay = decays_later ? 0 : decay_in_gradient(now.optimizer),
@@ -288,7 +289,7 @@ void NodeVariables::clip_direction(Lock& lock, NodeId id, Variable direction) {
   CONSIM_ASSERT(direction != kGradient, id);
   Store& store = work_.store;
   const RowId out = take(lock), from = std::exchange(row_of(id, direction), out);
-  const auto clip = [&store, from, out, max_norm = config_.direction_norm] {
+  const auto clip = [&store, from, out, max_norm = config_.clip_norm] {
     with_type(store.scalar, [&]<class T>(T) {
       const std::span<const T> values = ConstRow(store.row(from)).as<T>();
       const double factor = std::min(max_norm / (std::sqrt(squared_norm<T>(values)) + 1e-6), 1.0);
@@ -297,7 +298,7 @@ void NodeVariables::clip_direction(Lock& lock, NodeId id, Variable direction) {
     });
   };
   const auto on_backend = [from, out, this](Backend& backend) {
-    backend.clip(from, out, config_.direction_norm);
+    backend.clip(from, out, config_.clip_norm);
   };
   after_ = {store.writer(from)};
   store.writer(out) = work_.submit(CallFunction{clip, {from}, nullptr, on_backend}, after_);
@@ -308,7 +309,8 @@ void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
   const Node& node = at(id);
   require_gradient(direction, row_of(id, direction));
   if (row_of(id, direction) == kNoRow) row_of(id, direction) = zeros(lock);
-  if (config_.direction_norm > 0) clip_direction(lock, id, direction);
+  const OptimizerChange& now = optimizer(node.step);
+  if (now.clips_direction) clip_direction(lock, id, direction);
   const RowId x = row_of(id, kModel), v = row_of(id, direction);
   const bool fused = direction == kGradient && node.pending == 1;
   const bool is_measured = measures_.measures(id, node.step);
@@ -334,7 +336,7 @@ void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
     const NodeGradient gradient = pending_gradient(lock, id);
     ref = submit_gradient(gradient, LocalStep{gradient, update});
   } else {
-    update.is_decayed = !optimizer(node.step).decays_parameters && config_.direction_norm == 0;
+    update.is_decayed = !now.decays_parameters && !now.clips_direction;
     store.pool.use(v);
     after_.push_back(store.writer(v));
     const StepAlong step{update, v};

@@ -45,7 +45,7 @@ class NodeVariables {
     std::uint64_t seed = 0;       ///< for random compression
     bool calls_functions = true;  ///< see Swarm::Config
     ClientStates::Config clients = {};
-    double direction_norm = 0;  ///< if > 0, apply clips its direction, and then adds weight decay
+    double clip_norm = 0;  ///< see OptimizerChange::clips_direction
     ClientModels::Config client_models = {};
   };
   using Lock = TensorWork::Lock;

@@ -40,10 +40,9 @@ Swarm::Swarm(const Learner& learner, const Config& config)
               config.seed,
               config.calls_functions,
               config.clients,
-              config.clip_after_average ? config.clip_norm : 0,
+              config.clip_norm,
               {config.private_columns, config.client, config.plan}}) {
   work_.store.decay = decay_ranges(learner.layout(), config.decay_norms_and_biases);
-  work_.store.clip_norm = config.clip_after_average ? 0 : config.clip_norm;
   for (NodeId node = 0; node < learner.nodes(); ++node) steps_.push_back(nodes_.step(node));
 }
 

@@ -78,7 +78,6 @@ class Swarm {
     ClientStates::Config clients = {};
     /// Whether a step's work waits until it is measured, and then runs as lock_step.h describes.
     bool in_lock_step = false;
-    bool clip_after_average = false;  ///< `clip_norm` applies to the direction of apply() instead
     BackendOptions backend = {};
     PrivateColumns private_columns = {};
     Roles roles = {};

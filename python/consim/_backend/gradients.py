@@ -36,6 +36,7 @@ class _Job(NamedTuple):
     point: int
     out: int
     copy: int
+    max_norm: float
     decay: float
 
 
@@ -45,16 +46,16 @@ class Gradients:
         self._unread: set[int] = set()  # the nodes whose latest state is still on the device
         self._guesses, self._is_on_cpu = Guesses(), rows.device.type == "cpu"
 
-    def compute(self, given: Sequence[Any], max_norm: float) -> list[Effects]:
+    def compute(self, given: Sequence[Any]) -> list[Effects]:
         """Writes the rows of Backend::Gradient, and adds each job's loss and squared norm to the results."""
         jobs = [_Job(*one) for one in given]
         self._worker.replicas.common.last_parameters.clear()
         for job in jobs:
             self.wait_for_buffers(job.node)
         found: dict[int, tuple[Tensor, Effects]] = {}
-        for decay in dict.fromkeys(job.decay for job in jobs):
-            found.update(self._together([job for job in jobs if job.decay == decay], max_norm))
-        others = iter(self._one_by_one([job for job in jobs if job.node not in found], max_norm))
+        for kind in dict.fromkeys((job.max_norm, job.decay) for job in jobs):
+            found.update(self._together([job for job in jobs if (job.max_norm, job.decay) == kind]))
+        others = iter(self._one_by_one([job for job in jobs if job.node not in found]))
         results = [found.get(job.node) or next(others) for job in jobs]
         self._results.add(torch.stack([scalars for scalars, _ in results]))
         return [effects for _, effects in results]
@@ -77,7 +78,7 @@ class Gradients:
             self._unread.add(node)
             self._results.add(reading.buffers, store)
 
-    def _together(self, jobs: list[_Job], max_norm: float) -> dict[int, tuple[Tensor, Effects]]:
+    def _together(self, jobs: list[_Job]) -> dict[int, tuple[Tensor, Effects]]:
         """Computes the jobs whose batches have the usual shape. One of them stands in for the call's other nodes."""
         if (call := self._vectorized) is None:
             return {}
@@ -100,11 +101,11 @@ class Gradients:
                 )
                 return {}
             # One node's failure must not change the rounding of the others.
-            return {node: one for job in present.values() for node, one in self._together([job], max_norm).items()}
+            return {node: one for job in present.values() for node, one in self._together([job]).items()}
         if step.states is not None:
             self._unread.update(job.node for job in present.values())
             self._results.add(step.states, functools.partial(self._store_states, present))
-        scalars = self._finish(jobs, x, step.losses, step.gradients, step.idle, max_norm).unbind()
+        scalars = self._finish(jobs, x, step.losses, step.gradients, step.idle).unbind()
         return {
             job.node: (scalars[position], (step.idle, None, step.values[position])) for position, job in present.items()
         }
@@ -133,10 +134,10 @@ class Gradients:
             job.state[:] = states.reshape(-1, len(job.state))[position]
             self._unread.remove(job.node)
 
-    def _one_by_one(self, jobs: list[_Job], max_norm: float) -> list[tuple[Tensor, Effects]]:
+    def _one_by_one(self, jobs: list[_Job]) -> list[tuple[Tensor, Effects]]:
         """On a device, the steps share one wait, unless each has to find its loss scale."""
         if self._is_on_cpu or not jobs or self._worker.precision.loss_scales != [1]:
-            return [self._alone(job, max_norm) for job in jobs]
+            return [self._alone(job) for job in jobs]
         rows = [self._rows_of(job) for job in jobs]
         steps = [self._worker.launch(own, job.seed, job.samples, job.place) for job, own in zip(jobs, rows)]
         outcomes = device_step.complete(steps)
@@ -145,14 +146,14 @@ class Gradients:
         results = []
         for job, own, loss, (_, idle, change, values, state) in zip(jobs, rows, losses, outcomes):
             job.state[:] = state
-            results.append(self._finish_one(job, own, loss, (idle, change, values), max_norm))
+            results.append(self._finish_one(job, own, loss, (idle, change, values)))
         return results
 
-    def _alone(self, job: _Job, max_norm: float) -> tuple[Tensor, Effects]:
+    def _alone(self, job: _Job) -> tuple[Tensor, Effects]:
         rows = self._rows_of(job)
         arrays = rows._replace(parameters=rows.parameters.numpy(), out=rows.out.numpy()) if self._is_on_cpu else rows
         loss, idle, change, values = self._worker.gradient(arrays, job.seed, job.samples, job.place, len(job.samples))
-        return self._finish_one(job, rows, self._uploaded([loss])[0], (idle, change, values), max_norm)
+        return self._finish_one(job, rows, self._uploaded([loss])[0], (idle, change, values))
 
     def _rows_of(self, job: _Job) -> Any:
         x: Any = self._rows[job.point]
@@ -161,19 +162,15 @@ class Gradients:
     def _uploaded(self, losses: list[float]) -> Tensor:
         return upload(torch.from_numpy(numpy.array(losses)), self._rows.device)
 
-    def _finish_one(
-        self, job: _Job, rows: Any, loss: Tensor, effects: Effects, max_norm: float
-    ) -> tuple[Tensor, Effects]:
+    def _finish_one(self, job: _Job, rows: Any, loss: Tensor, effects: Effects) -> tuple[Tensor, Effects]:
         x, (idle, change, _) = rows.parameters, effects
         if change is not None and job.decay != 0:
             x = x + torch.from_numpy(change).to(x.device)
-        return self._finish([job], x[None], loss[None], rows.out[None], idle, max_norm)[0], effects
+        return self._finish([job], x[None], loss[None], rows.out[None], idle)[0], effects
 
-    def _finish(
-        self, jobs: list[_Job], x: Tensor, losses: Tensor, g: Tensor, idle: list[int], max_norm: float
-    ) -> Tensor:
+    def _finish(self, jobs: list[_Job], x: Tensor, losses: Tensor, g: Tensor, idle: list[int]) -> Tensor:
         """Clips, decays and writes the gradients. Returns a row with the loss and the squared norm for each."""
-        rows, norms, decay = self._rows, norms_of(g), jobs[0].decay
+        rows, norms, max_norm, decay = self._rows, norms_of(g), jobs[0].max_norm, jobs[0].decay
         out = decayed(clipped(g, norms, max_norm) if max_norm else g, x, decay, rows.decays)
         for block in idle if decay != 0 else ():
             out[:, rows.blocks[block]] = 0

@@ -60,10 +60,11 @@ class Runner(Protocol):
         learning_rate: float,
         has_step_time: bool,
         is_private: Callable[[str], bool],
-        moves_attributes: bool | None,
+        moves_attributes: bool,
         samples_clients: bool,
         averages_buffers: bool,
         optimizer_state: str,
+        is_declared: bool,
         /,
     ) -> None: ...
     def keep_state(self, shapes: Mapping[str, Sequence[int]], /) -> None: ...

@@ -13,16 +13,15 @@ description::Part<Centralized::Config> Centralized::Config::part() {
           choice<Average>(
               {{"parameters", Average::kParameters}, {"gradients", Average::kGradients}}),
           {.name = "average",
-           .doc = "what is averaged; `parameters`: after each local step; `gradients`: before it, "
-                  "like PyTorch's DistributedDataParallel. The two are equivalent for SGD, but not "
-                  "for Adam. `clip_norm` applies to each node's gradient, before averaging, unless "
-                  "`optimizer.clip_after_average` is set"})};
+           .doc = "what is averaged; `gradients`: before the optimizer's step, like PyTorch's "
+                  "DistributedDataParallel; `parameters`: after it. The two are equivalent for SGD "
+                  "without clipping, but not for Adam"})};
 }
 
 std::vector<Exchange> Centralized::exchanges(const StepKind& kind) const {
   const Exchange each{.variables = averaged_, .exact = true};
   if (averaged_ == kModel || !kind.first) return {each};
-  return {{.order = Order::kCombineThenCompute, .exact = true}, each};
+  return {{.order = Order::kCombineThenCompute, .exact = true, .is_setup = true}, each};
 }
 
 void Centralized::adapt(const RuleStep&, Outbox& outbox) const {

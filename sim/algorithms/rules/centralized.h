@@ -1,9 +1,13 @@
 // Synchronous data-parallel training with an all-reduce: all nodes keep identical parameters. This
 // is the usual baseline.
 //
-//   parameters    X <- J (X − ηU)          J averages over all nodes
-//   gradients     X <- X − ηU(J G)         like DistributedDataParallel, including its initial
-//                                          synchronization, here X <- J X
+//   gradients     X <- X − ηU(J G)         like DistributedDataParallel; J averages over all nodes
+//   parameters    X <- J (X − ηU)
+//
+// With gradients, clipping applies to J G, and the nodes must start alike. So a phase begins with
+// X <- J X, and with a new optimizer if the nodes' optimizers may differ: after another algorithm,
+// and when a node joins. At the start of a run, that average takes no time, since DDP's constructor
+// precedes the training.
 //
 // Starting from equal parameters, the two are equivalent if the optimizer is linear in the
 // gradient, like SGD with momentum. Adam isn't: averaging gradients reproduces large-batch training
@@ -28,7 +32,7 @@ class Centralized final : public Rule {
   struct Config {
     static constexpr bool kFixedExchanges = true;
     static constexpr bool kHasQuorum = true;
-    Average average = Average::kParameters;
+    Average average = Average::kGradients;
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables& variables) const {

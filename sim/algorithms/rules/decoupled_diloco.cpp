@@ -24,14 +24,14 @@ description::Part<DecoupledDiLoCo::Config> DecoupledDiLoCo::Config::part() {
           .add(&Config::grace, duration(Zero::kAllowed),
                {.name = "grace",
                 .doc = "how long an average waits for the remaining nodes once the quorum is met"})
-          .add(&Config::radial_average, optional(flag(), "off"),
+          .add(&Config::radial_average, flag(),
                {.name = "radial_average",
                 .doc = "average the norms and the directions of the pseudo-gradients separately, "
                        "as published"})
-          .add(&Config::plain_average_for, list_of(any_text()),
+          .add(&Config::plain_average_for, or_auto(list_of(any_text())),
                {.name = "plain_average_for",
-                .doc = "names of layers or parameters that `radial_average` leaves out, usually "
-                       "the embeddings"})};
+                .doc = "names of layers or parameters that `radial_average` leaves out; `auto`: "
+                       "the embeddings, as published"})};
 }
 
 DecoupledDiLoCo::DecoupledDiLoCo(const Config& config, Variables& variables)
@@ -43,8 +43,9 @@ DecoupledDiLoCo::DecoupledDiLoCo(const Config& config, Variables& variables)
               .delay = 1,
               .kept = config.kept},
              variables) {
-  if (config.radial_average.value_or(false))
-    variables.average_radially(outer_.moved(), {config.plain_average_for});
+  if (config.radial_average)
+    variables.average_radially(outer_.moved(),
+                               {config.plain_average_for.value_or(std::vector<std::string>())});
 }
 
 }  // namespace consim::sim

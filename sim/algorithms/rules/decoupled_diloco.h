@@ -9,10 +9,9 @@
 //   Variables variables;
 //   AsyncGossip run(DecoupledDiLoCo::Config{.quorum = 0.5}.make(variables), w, {.steps = 1000});
 //
-// With `radial_average`, the norms and the directions of the pseudo-gradients are averaged
-// separately (sim/learning/tasks/radial_mean.h), so that the outer step doesn't shrink as nodes are
-// added. This applies to each tensor's part of the fragment, except in the layers
-// `plain_average_for`.
+// The norms and the directions of the pseudo-gradients are averaged separately
+// (sim/learning/tasks/radial_mean.h), so that the outer step doesn't shrink as nodes are added.
+// This applies to each tensor's part of the fragment, except in embeddings.
 //
 // Traffic: an all-reduce of 1/P of the model every H steps. If that takes longer than H steps, the
 // nodes average less often. The published method aggregates on a server, keeps tensors whole, and
@@ -41,8 +40,9 @@ class DecoupledDiLoCo final : public Rule {
     double kept = 0.5;                 ///< κ, the key `local_weight`
     double quorum = 0.5;               ///< fraction of the nodes
     base::Duration grace = {};
-    std::optional<bool> radial_average = {};  ///< unset: false, with a note
-    std::vector<std::string> plain_average_for = {};
+    bool radial_average = true;
+    /// By default, a run names the model's embeddings (run/assembly/outer_layers.h).
+    std::optional<std::vector<std::string>> plain_average_for = {};
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables& variables) const {

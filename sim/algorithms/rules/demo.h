@@ -31,7 +31,7 @@ class Demo final : public Rule {
     static constexpr bool kFixedExchanges = true;
     double decay = 0.999;  ///< β
     CosineTopK compression = {};
-    std::optional<AverageOver> average_over = {};
+    AverageOver average_over = AverageOver::kNodes;
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables& variables) const {

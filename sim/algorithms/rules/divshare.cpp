@@ -13,15 +13,15 @@ description::Part<DivShare::Config> DivShare::Config::part() {
                    {.name = "fragments",
                     .doc = "number of model fragments K",
                     .former = {spelled("pieces")}})
-              .add(&Config::copies, integer<int>(1, 1000),
+              .add(&Config::copies, or_auto(integer<int>(1, 1000)),
                    {.name = "copies",
                     .doc = "number of neighbors J that receive each fragment in a step; capped at "
-                           "the degree"})
+                           "the degree; `auto`: ⌈log₂ n⌉ for n nodes, as published"})
               .add(&Config::random_fragments, flag(),
                    {.name = "random_fragments",
                     .doc = "make each fragment a random subset of every tensor, as published, "
                            "instead of a contiguous range"})
-              .add(&Config::drop_stale, optional(flag(), "off"),
+              .add(&Config::drop_stale, flag(),
                    {.name = "drop_stale",
                     .doc = "drop the fragments that are still queued when the next ones are ready, "
                            "as published"})};

@@ -10,11 +10,11 @@
 //
 //   AsyncGossip run(std::make_unique<DivShare>(DivShare::Config()), w, {.steps = 1000});
 //
-// With `drop_stale`, a node sends its fragments one at a time in random order, and drops those that
-// are still queued when its step ends (sim/kernel/send_queues.h). Otherwise they pile up on a slow
-// link, and all count as traffic. With `random_fragments`, a fragment is a random subset of each
-// tensor instead of a contiguous range. The published method has both, on a complete graph with
-// J = ⌈log₂ n⌉. It also aborts the fragment in transit, which consim completes.
+// A node sends its fragments one at a time in random order, whatever the network's `sharing`, and
+// drops those that are still queued when its step ends (sim/kernel/send_queues.h). They can still
+// queue up on links that several senders share. A fragment is a random subset of each tensor. The
+// published method runs on a complete graph. It also aborts the fragment in transit, which consim
+// completes.
 // Source: biswas2025divshare.
 #pragma once
 
@@ -30,10 +30,10 @@ class DivShare final : public Rule {
  public:
   struct Config {
     static constexpr bool kFixedExchanges = true;
-    int pieces = 10;  ///< K, the key `fragments`
-    int copies = 1;   ///< J
-    bool random_fragments = false;
-    std::optional<bool> drop_stale = {};  ///< unset: false, with a note on slow links
+    int pieces = 10;                 ///< K, the key `fragments`
+    std::optional<int> copies = {};  ///< J; default: ⌈log₂ n⌉
+    bool random_fragments = true;
+    bool drop_stale = true;
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables&) const { return std::make_unique<DivShare>(*this); }
@@ -42,8 +42,8 @@ class DivShare final : public Rule {
   explicit DivShare(const Config& config) : config_(config) {}
   Mixing mixing() const override {
     return RandomPieces{static_cast<std::uint32_t>(config_.pieces),
-                        static_cast<std::uint32_t>(config_.copies), config_.random_fragments,
-                        config_.drop_stale.value_or(false)};
+                        static_cast<std::uint32_t>(config_.copies.value_or(0)),
+                        config_.random_fragments, config_.drop_stale};
   }
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override;
   void adapt(const RuleStep&, Outbox& outbox) const override { outbox.apply(); }

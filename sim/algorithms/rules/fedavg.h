@@ -5,12 +5,11 @@
 //   x_i <- Σ_j p_j x_j / Σ_j p_j        in every period-th step, and before the first one
 //
 // With `cluster.clients` (models/clients.h), there are more clients than nodes, and each round
-// samples its participants. By default p_j = 1, and optimizer state and buffers stay on the node;
-// FedAvg then equals `diloco` with an outer learning rate of 1 and no outer momentum. The keys of
-// the round (sim/algorithms/round.h) select the published protocol: local epochs, the clients'
-// numbers of samples as p_j, a new optimizer in each round, and averaged buffers. Traffic: one
-// average per round, which also delivers the model to the next clients. That is 2 models per client
-// through a server, and 2(n − 1)/n with a ring all-reduce.
+// samples its participants. As published, p_j is the client's number of samples, each round starts
+// with a new optimizer, and buffers are averaged too. The keys of the round
+// (sim/algorithms/round.h) change that, or give local epochs instead of steps. Traffic: one average
+// per round, which also delivers the model to the next clients. That is 2 models per client through
+// a server, and 2(n − 1)/n with a ring all-reduce.
 //
 //   Gossip run(std::make_unique<FedAvg>(20), w, {.steps = {0, 1000}});
 //
@@ -36,9 +35,9 @@ class FedAvg final : public Rule {
     static constexpr bool kFixedExchanges = true;
     static constexpr bool kHasQuorum = true;
     int period = 20;  ///< 0 in a scenario with `local_epochs`
-    Weights weights = Weights::kUniform;
-    OptimizerState optimizer_state = OptimizerState::kNode;
-    bool average_buffers = false;
+    Weights weights = Weights::kSamples;
+    OptimizerState optimizer_state = OptimizerState::kFresh;
+    bool average_buffers = true;
     std::optional<int> local_epochs = {};
     bool drop_last = false;
     bool operator==(const Config&) const = default;

@@ -3,9 +3,9 @@
 //
 //   x_i⁺ = mean over j of x̃_j from max(dist_ij − 1, 0) steps ago        x̃ = x − ηu
 //
-// In the first steps, the models of distant nodes haven't arrived. With `normalization =
-// "received"`, the mean is over those that have; the authors' code calls this "counts". With
-// "nodes", its default "world_size", the node's initial model stands in for each missing one.
+// In the first steps, the models of distant nodes haven't arrived, and the node's initial model
+// stands in for each, as in the authors' experiments ("world_size" in their code). With
+// `normalization = "received"`, the mean is over those that have arrived ("counts").
 //
 // Neighbors relay partial sums (sim/algorithms/mixing_rounds.h). State: the last message from each
 // neighbor, of the model's size. Traffic: one variable and one scalar. Requires a tree, such as a
@@ -31,7 +31,7 @@ class RelaySgd final : public Rule {
 
   struct Config {
     static constexpr bool kFixedExchanges = true;
-    Normalization normalization = Normalization::kReceived;
+    Normalization normalization = Normalization::kNodes;
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables& variables) const {
@@ -39,7 +39,7 @@ class RelaySgd final : public Rule {
     }
   };
 
-  explicit RelaySgd(Variables& variables, Normalization normalization = Normalization::kReceived)
+  explicit RelaySgd(Variables& variables, Normalization normalization = Normalization::kNodes)
       : sum_(variables.declare("relayed_sum")) {
     if (normalization == Normalization::kNodes) initial_ = variables.declare("initial_model");
   }

@@ -11,30 +11,33 @@ namespace consim::sim {
 
 description::Part<Shatter::Config> Shatter::Config::part() {
   using namespace description;
-  return {"shatter",
-          "Shatter: D-SGD that gossips each model fragment with different neighbors; meant for "
-          "topologies that are resampled in each round",
-          Fields<Config>()
-              .add(&Config::pieces, integer<int>(1, 1000),
-                   {.name = "fragments",
-                    .doc = "number of model fragments K",
-                    .former = {spelled("pieces")}})
-              .add(&Config::random_fragments, flag(),
-                   {.name = "random_fragments",
-                    .doc = "make each fragment a random subset of every tensor, as published, "
-                           "instead of a contiguous range"})
-              .add(&Config::virtual_nodes, optional(flag(), "off"),
-                   {.name = "virtual_nodes",
-                    .doc = "draw the `epidemic` graph on K virtual nodes per node, as published, "
-                           "instead of one graph per fragment"})};
+  return {
+      "shatter",
+      "Shatter: D-SGD that gossips each model fragment with different neighbors; meant for "
+      "topologies that are resampled in each round",
+      Fields<Config>()
+          .add(&Config::pieces, integer<int>(1, 1000),
+               {.name = "fragments",
+                .doc = "number of model fragments K",
+                .former = {spelled("pieces")}})
+          .add(&Config::random_fragments, flag(),
+               {.name = "random_fragments",
+                .doc = "make each fragment a random subset of every tensor, as published, "
+                       "instead of a contiguous range"})
+          .add(
+              &Config::virtual_nodes, or_auto(flag()),
+              {.name = "virtual_nodes",
+               .doc = "draw the `epidemic` graph on K virtual nodes per node, as published, "
+                      "instead of one graph per fragment; `auto`: if the topology is `epidemic`"})};
 }
 
 std::optional<Refusal> Shatter::refused_topology(const topologies::Topology& topology) const {
-  if (!pieces_.virtual_nodes) return {};
   const auto* graph = std::get_if<topologies::Epidemic>(&topology.spec.family);
+  if (!pieces_.virtual_nodes || (graph == nullptr && !needs_epidemic_)) return {};
   if (graph == nullptr || topology.spec.mixing != topologies::default_mixing(graph->facts()))
-    return Refusal{"virtual_nodes on " + to_string(topology.spec),
-                   "the family \"epidemic\" with its default mixing weights"};
+    return Refusal{
+        "virtual_nodes on " + to_string(topology.spec),
+        "the family \"epidemic\" with its default mixing weights, or virtual_nodes = false"};
   constexpr std::int64_t kMaxEdgeEnds = 100'000'000;
   const std::int64_t nodes = std::int64_t{topology.mixing.nodes()} * pieces_.count;
   const std::string found = fmt::format("{} virtual nodes of degree {}", nodes, graph->degree);

@@ -9,12 +9,12 @@
 //
 //   Gossip run(std::make_unique<Shatter>(16), epidemic, {.steps = {0, 1000}});
 //
-// Two keys select what the authors' code does. With `virtual_nodes`, each step draws one regular
-// graph on nK virtual nodes, so that a node receives each fragment a random number of times and
-// takes the plain mean (topologies/virtual_nodes.h). This mixes more slowly, and preserves the
-// average only in expectation. A fragment crosses the network once per receiving node; hops between
-// a node and its virtual nodes are free. With `random_fragments`, a fragment is a random subset of
-// each tensor instead of a contiguous range. `divshare` is an asynchronous counterpart.
+// On the family `epidemic`, each step draws one regular graph on nK virtual nodes, as in the
+// authors' code. A node then receives each fragment a random number of times and takes the plain
+// mean (topologies/virtual_nodes.h). This preserves the average only in expectation, and mixes more
+// slowly than the topology's own matrices, which the result's spectral gap describes. A fragment
+// crosses the network once per receiving node; hops between a node and its virtual nodes are free.
+// A fragment is a random subset of each tensor. `divshare` is an asynchronous counterpart.
 // Source: biswas2025noiseless.
 #pragma once
 
@@ -31,8 +31,8 @@ class Shatter final : public Rule {
   struct Config {
     static constexpr bool kFixedExchanges = true;
     int pieces = 8;  ///< K, the key `fragments`
-    bool random_fragments = false;
-    std::optional<bool> virtual_nodes = {};  ///< unset: false, with a note
+    bool random_fragments = true;
+    std::optional<bool> virtual_nodes = {};  ///< default: on the family `epidemic`
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables&) const { return std::make_unique<Shatter>(*this); }
@@ -42,13 +42,15 @@ class Shatter final : public Rule {
   explicit Shatter(std::uint16_t pieces) : pieces_{pieces} {}
   explicit Shatter(const Config& config)
       : pieces_{static_cast<std::uint16_t>(config.pieces), config.random_fragments,
-                config.virtual_nodes.value_or(false)} {}
+                config.virtual_nodes.value_or(true)},
+        needs_epidemic_(config.virtual_nodes == true) {}
   Mixing mixing() const override { return pieces_; }
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override;
   void adapt(const RuleStep&, Outbox& outbox) const override { outbox.apply(); }
 
  private:
   ByPieces pieces_;
+  bool needs_epidemic_ = false;
 };
 
 }  // namespace consim::sim

@@ -1,21 +1,21 @@
 // SparseLoCo: DiLoCo with top-k sparsified, 2-bit quantized pseudo-gradients.
 //
 //   R = βR′ + X − X_H,   Q = R, compressed,   R⁺ = R − Q      X_H: after H local steps from X
-//   X⁺ = X − α J Q
+//   X⁺ = X − α Q̄
 //
-// J averages over all nodes. The first step begins with X <- J X, so all nodes start from the same
-// X. Values that aren't sent stay in R; this error feedback replaces the outer momentum. The inner
-// optimizer is usually AdamW, and its state persists across rounds. Traffic: Q to every other node
-// every H steps. The default compressor is `chunked_top_k` (sim/learning/operations/compression.h).
+// Q̄ averages each entry over the nodes that sent it, or with `average_over = "nodes"` over all,
+// which takes up to n times smaller steps. The first step begins with an exact average, so all
+// nodes start from the same X. Values that aren't sent stay in R; this error feedback replaces the
+// outer momentum. The inner optimizer is usually AdamW, and its state persists across rounds.
+// Traffic: Q to every other node every H steps. The default compressor is `chunked_top_k`
+// (sim/learning/operations/compression.h).
 //
 //   Variables variables;
 //   Gossip run(SparseLoCo::Config{.period = 50}.make(variables), complete, {.steps = {0, 1000}});
 //
 // Requires the complete graph. Without compression, it is DiLoCo without outer momentum.
 //
-// Source: sarfi2025sparseloco. Checked against a copy of the authors' code (tplr/sparseloco.py),
-// which averages each entry over the nodes that sent it, as `average_over = "senders"` does. The
-// default, J, takes up to n times smaller steps.
+// Source: sarfi2025sparseloco. Checked against a copy of the authors' code (tplr/sparseloco.py).
 #pragma once
 
 #include <memory>
@@ -35,7 +35,7 @@ class SparseLoCo final : public Rule {
     double outer_learning_rate = 1;  ///< α
     double decay = 0.95;             ///< β
     Compression compression = ChunkedTopK();
-    std::optional<AverageOver> average_over = {};
+    AverageOver average_over = AverageOver::kSenders;
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables& variables) const {

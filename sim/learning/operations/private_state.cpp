@@ -7,6 +7,7 @@ namespace consim::sim {
 
 description::Format<PrivateState> PrivateState::format() {
   using namespace description;
+  const auto owner = choice<Owner>({{"node", Owner::kNode}, {"client", Owner::kClient}});
   Fields<PrivateState> fields;
   fields
       .add(&PrivateState::tensors, list_of(any_text()),
@@ -14,12 +15,15 @@ description::Format<PrivateState> PrivateState::format() {
             .doc = "names of the private parameters and buffers, in which `*` stands for any text; "
                    "they are neither sent nor averaged"})
       .add(
-          &PrivateState::attributes,
-          optional(choice<Owner>({{"node", Owner::kNode}, {"client", Owner::kClient}}),
-                   "the node's, with a note"),
+          &PrivateState::attributes, optional(owner, "that of `owner`"),
           {.name = "attributes",
            .doc = "owner of all else that training changes in a custom model, such as a counter or "
-                  "a copy of an earlier model"});
+                  "a copy of an earlier model"})
+      .add(&PrivateState::owner, owner,
+           {.name = "owner",
+            .doc = "with client sampling, the owner of the optimizer's state, the buffers and the "
+                   "attributes, unless their own keys say otherwise; `client`: no client inherits "
+                   "another's; `node`: they stay on the node"});
   return table(fields);
 }
 

@@ -24,8 +24,10 @@ struct PrivateState {
   enum class Owner : std::uint8_t { kNode, kClient };
 
   std::vector<std::string> tensors = {};  ///< shell patterns for names of parameters and buffers
-  /// The owner of the model's attributes (node_models.h). If it isn't declared, the node is.
+  /// The owner of the model's attributes (node_models.h).
   std::optional<Owner> attributes = {};
+  /// The owner of what no other key assigns (run/assembly/client_owners.h).
+  Owner owner = Owner::kClient;
   bool operator==(const PrivateState&) const = default;
   static description::Format<PrivateState> format();
 

@@ -74,15 +74,15 @@ description::Part<Muon> Muon::part() {
            {.name = "weight_decay",
             .doc = "decoupled weight decay λ; each step multiplies the parameters by 1 − ηλ, for "
                    "learning rate η"})
-      .add(&Muon::adamw_for, list_of(any_text()),
+      .add(&Muon::adamw_for, or_auto(list_of(any_text())),
            {.name = "adamw_for",
-            .doc = "names of layers or parameters that AdamW updates instead, usually the "
-                   "embeddings and the output layer"});
+            .doc = "names of layers or parameters that AdamW updates instead; `auto`: the "
+                   "embeddings and the layer of the forward pass's last matrix, as published"});
   return {"muon", "Muon for matrices, with AdamW for all other parameters", keys};
 }
 
 bool Muon::leaves_to_adamw(const std::string& parameter) const {
-  return is_in_layers(adamw_for, parameter);
+  return adamw_for && is_in_layers(*adamw_for, parameter);
 }
 
 std::vector<Elementwise> Muon::work() const {

@@ -7,8 +7,8 @@
 // O(D) is D/‖D‖ after 5 Newton-Schulz iterations X <- aX + bXXᵀX + cXXᵀXXᵀX, which map singular
 // values above 0.003·‖D‖ into 0.68 … 1.2. The factor 0.2·√(max(m, n)) matches the size of AdamW's
 // updates, so that both can use the same learning rate. Convolution weights are treated as matrices
-// with one row per output channel. Embeddings and the output layer are treated as matrices too,
-// unless `adamw_for` names them. On matrices, the update equals that of
+// with one row per output channel. Embeddings and the output layer are left to AdamW, as
+// published. On the other matrices, the update equals that of
 // torch.optim.Muon with adjust_lr_fn="match_rms_adamw".
 //
 //   update<float>(Muon{}, {eta, t}, {point, x, gradient, {m, v}, out, rows});
@@ -18,6 +18,7 @@
 
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,8 +31,9 @@ struct Muon {
   bool nesterov = true;
   double beta1 = 0.9, beta2 = 0.95, epsilon = 1e-8;  ///< AdamW's, for 1-D parameters
   double weight_decay = 0.1;
-  /// Layers or parameters that AdamW updates although they are matrices.
-  std::vector<std::string> adamw_for = {};
+  /// Layers or parameters that AdamW updates although they are matrices. By default, a run
+  /// names the model's embeddings and its output layer (run/assembly/outer_layers.h).
+  std::optional<std::vector<std::string>> adamw_for = {};
   bool operator==(const Muon&) const = default;
 
   static constexpr bool kDecaysGradient = false;

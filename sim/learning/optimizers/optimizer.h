@@ -93,6 +93,8 @@ struct OptimizerChange {
   /// When a direction other than the gradient is applied, decays x directly instead of adding the
   /// weight decay to the gradient: x <- (1 − ηλ) x − ηu.
   bool decays_parameters = false;
+  /// Clips the direction that is applied, and then adds weight decay, instead of each gradient.
+  bool clips_direction = false;
 
   double rate(std::int64_t step) const { return factor * learning_rate.at(step); }
 };

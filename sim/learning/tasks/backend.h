@@ -39,13 +39,12 @@ struct BackendOptions {
 
 class Backend : public RowMirror {
  public:
-  /// copy <- ∇ and out <- clip(∇) + weight_decay·point, with the Store's clip_norm and decay
-  /// ranges.
+  /// copy <- ∇ and out <- clip(∇) + weight_decay·point, with the Store's decay ranges.
   struct Gradient {
     BatchPlace place = {};
     RowId point = kNoRow, out = kNoRow;
     RowId copy = kNoRow;  ///< may be kNoRow
-    double weight_decay = 0;
+    double clip_norm = 0, weight_decay = 0;
     double* loss = nullptr;
     double* square = nullptr;  ///< ‖∇‖²
   };

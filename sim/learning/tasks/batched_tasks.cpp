@@ -62,12 +62,13 @@ Backend::Gradient BatchedTasks::job_of(const TensorTask& task) {
   Backend::Gradient job{.place = {gradient.node, gradient.batch},
                         .point = gradient.point,
                         .copy = gradient.copy,
+                        .clip_norm = gradient.clip_norm,
                         .loss = &gradient.moments->loss[node],
                         .square = squares.empty() ? nullptr : &squares[node]};
   if (const auto* taken = row_task_as<TakeGradient>(task)) {
     job.out = taken->out;
     job.weight_decay = taken->weight_decay;
-  } else if (job.copy != kNoRow && store_.clip_norm == 0) {
+  } else if (job.copy != kNoRow && job.clip_norm == 0) {
     std::swap(job.out, job.copy);
   } else {
     job.out = temporary_.emplace_back(store_.take());

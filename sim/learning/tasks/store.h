@@ -135,7 +135,6 @@ class Store {
   std::shared_ptr<NodeModels> models;  ///< null if the rows hold all state
   std::unique_ptr<NodeOptimizers> optimizers;  ///< null unless the optimizer is custom
   std::vector<DecayRange> decay = {{{0, dimension}, true}};
-  double clip_norm = 0;  ///< if > 0, gradients are clipped to this norm before use
   /// Results of random_fragments, by the number of fragments. Tasks point into them.
   std::map<std::uint16_t, std::vector<std::uint16_t>> fragments;
 

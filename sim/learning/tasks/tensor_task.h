@@ -63,6 +63,7 @@ struct NodeGradient {
   RowId copy = kNoRow;             ///< receives a copy of the gradient, if it is measured
   bool probes = false;             ///< computes the extra gradients of a Probe (measurement.h)
   StepMoments* moments = nullptr;  ///< receives the loss and the norm
+  double clip_norm = 0;            ///< if > 0, the gradient is clipped to this norm before use
 };
 
 /// Optimizer step out <- x − η·u, where u is the optimizer's update. `out` may be `x`, and the

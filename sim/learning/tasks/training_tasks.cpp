@@ -120,12 +120,12 @@ void Store::keep_effects(NodeId node, StepEffects last) {
 
 // Metrics use the unclipped gradient. With clipping, only `copy` holds it.
 void LocalStep::run(Store& store, Workspace& workspace) const {
-  const bool measures_used = gradient.copy != kNoRow && store.clip_norm == 0;
+  const bool measures_used = gradient.copy != kNoRow && gradient.clip_norm == 0;
   TemporaryRow scratch = store.pool.temporary();
   const Row g = measures_used ? store.row(gradient.copy) : store.row(scratch);
   with_type(store.scalar, [&]<class T>(T) {
     take_gradient<T>(gradient, store, workspace, g);
-    clip<T>(g, store.clip_norm);
+    clip<T>(g, gradient.clip_norm);
   });
   update.run(store, gradient.node, store.row(gradient.point), g);
   if (gradient.probes) probe(store, workspace);
@@ -148,7 +148,7 @@ void TakeGradient::run(Store& store, Workspace& workspace) const {
     TemporaryRow scratch = store.pool.temporary();
     const Row g = weight_decay == 0 ? store.row(out) : store.row(scratch);
     take_gradient<T>(gradient, store, workspace, g);
-    clip<T>(g, store.clip_norm);
+    clip<T>(g, gradient.clip_norm);
     const std::span<const T> point = ConstRow(store.row(gradient.point)).as<T>();
     const T* values = ConstRow(g).as<T>().data();
     if (weight_decay != 0)
