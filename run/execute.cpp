@@ -522,7 +522,7 @@ class Run::Session final {
 };
 
 Run::Run(Scenario scenario, RunOptions options)
-    : scenario_(std::move(scenario)),
+    : scenario_(options.resume ? as_resumed(scenario, {options.output}) : std::move(scenario)),
       options_(std::move(options)),
       parts_(assemble(scenario_, options_.output, options_.device)) {}
 

@@ -22,14 +22,6 @@
 #include "sim/results/file_access.h"
 #include "sim/results/reader.h"
 
-// Stands in until scenarios/loading/stored.h declares this function.
-namespace consim::scenarios {
-template <class Version>
-Scenario with_former_defaults(const Scenario& scenario, const Scenario&, Version) {
-  return scenario;
-}
-}  // namespace consim::scenarios
-
 namespace consim::run {
 
 using namespace scenarios;

@@ -8,6 +8,7 @@
 #include "base/errors.h"
 #include "run/ending.h"
 #include "run/inputs/reference_run.h"
+#include "run/inputs/stored_run.h"
 #include "run/notes/note_sink.h"
 #include "run/resume/checkpoints.h"
 #include "run/resume/extension.h"
@@ -82,6 +83,18 @@ std::vector<PilotFile> pilots_of(const std::vector<PlannedRun>& runs) {
   return pilots;
 }
 
+// Returns the results whose checkpoints the run may start from.
+std::vector<std::filesystem::path> continued_results(const Scenario& scenario,
+                                                     const RunOptions& options) {
+  std::vector<std::filesystem::path> results;
+  if (options.resume) {
+    results.push_back(options.output);
+    for (const Pilot& pilot : pilots(scenario, options.output)) results.push_back(pilot.output);
+  }
+  results.insert(results.end(), options.begin_from.begin(), options.begin_from.end());
+  return results;
+}
+
 }  // namespace
 
 std::optional<RunSummary> check_before_pilots(const Scenario& scenario, const RunOptions& options,
@@ -114,7 +127,7 @@ std::optional<RunSummary> check_before_pilots(const Scenario& scenario, const Ru
 }
 
 Outcome execute_with_pilots(const Scenario& given, RunOptions options, const Executor& executor) {
-  const Scenario scenario = as_single_run(given);
+  const Scenario scenario = as_single_run(as_resumed(given, continued_results(given, options)));
   require_secrets(scenario);
   const std::vector<Pilot> pilots = scenarios::pilots(scenario, options.output);
   if (pilots.empty()) return {.summary = executor.execute(scenario, options)};

@@ -54,8 +54,7 @@ std::vector<std::string> notes_on_stored_inputs(const std::string& result,
                                                 bool has_overrides) {
   const results::ResultFile file = results::read_description(result);
   std::vector<std::string> notes;
-  if (runnable_text(file) != file.scenario)
-    notes.push_back("using the files that have moved with " + result);
+  if (has_moved_files(file)) notes.push_back("using the files that have moved with " + result);
   if (has_overrides) return notes;
   for (const auto& one : changed_inputs(file.summary.attributes.input_files, scenario))
     notes.push_back(fmt::format("{}: {} has read {}", one.key, result, one.first));

@@ -25,6 +25,10 @@ bool is_present(const fs::path& path) {
   return fs::exists(path, absent);
 }
 
+std::string present_path(const StoredRun& stored, const std::string& path) {
+  return is_present(path) || !is_present(stored.moved(path)) ? path : stored.moved(path);
+}
+
 // Earlier versions stored "ring" if a script named no all-reduce, and no transport for a link whose
 // rates were overridden. Later ones always list that key, at least in a comment.
 void adopt_later_defaults(NetworkConfig& stored, const NetworkConfig& current,
@@ -107,16 +111,29 @@ void add_place(record::CheckpointTexts& texts, const Scenario& scenario, const f
   texts.push_back({"input_files", input_fingerprints(scenario)});
 }
 
+bool has_moved_files(const results::ResultFile& file) {
+  const StoredRun stored(file);
+  return std::ranges::any_of(paths_in(stored.scenario()), [&](const std::string& path) {
+    return present_path(stored, path) != path;
+  });
+}
+
 std::string runnable_text(const results::ResultFile& file) {
   const StoredRun stored(file);
-  bool has_moved = false;
-  const auto locate = [&](const std::string& path) {
-    if (is_present(path) || !is_present(stored.moved(path))) return path;
-    has_moved = true;
-    return stored.moved(path);
-  };
-  const Scenario scenario = stored_scenario(file.scenario, file.summary.path.string(), {locate});
-  return has_moved ? to_toml_as_spelled(scenario) : file.scenario;
+  if (!has_moved_files(file) && !lacks_keys(file.scenario, stored.scenario())) return file.scenario;
+  const auto locate = [&](const std::string& path) { return present_path(stored, path); };
+  return to_toml_as_spelled(stored_scenario(file.scenario, file.summary.path.string(), {locate}));
+}
+
+Scenario as_resumed(const Scenario& scenario, const std::vector<fs::path>& results) {
+  for (const fs::path& result : results) try {
+      if (!fs::exists(result)) continue;
+      const results::ResultFile file = results::read_description(result);
+      return with_former_defaults(scenario, StoredRun(file).scenario(),
+                                  file.summary.attributes.program_numerics);
+    } catch (const base::InputError&) {  // the run itself reports a damaged result
+    }
+  return scenario;
 }
 
 }  // namespace consim::run

@@ -13,6 +13,7 @@
 #include <filesystem>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/stored.h"
@@ -59,8 +60,14 @@ scenarios::Scenario stored_like(const scenarios::Scenario& current,
 void add_place(record::CheckpointTexts& texts, const scenarios::Scenario& scenario,
                const std::filesystem::path& output);
 
-/// Returns the text of a result's scenario, to run it again. A path that no longer exists is
-/// replaced if the file has moved with the result.
+/// Returns whether a file of the result's scenario no longer exists, but has moved with the result.
+bool has_moved_files(const results::ResultFile& file);
+/// Returns the text of a result's scenario, to run it again: with the new paths of such files, and
+/// with the defaults of the version that stored it.
 std::string runnable_text(const results::ResultFile& file);
+
+/// Returns the scenario with the former defaults that the first existing result was run with.
+scenarios::Scenario as_resumed(const scenarios::Scenario& scenario,
+                               const std::vector<std::filesystem::path>& results);
 
 }  // namespace consim::run

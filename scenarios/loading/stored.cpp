@@ -1,5 +1,7 @@
 #include "scenarios/loading/stored.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <variant>
 
@@ -12,6 +14,109 @@ namespace consim::scenarios {
 
 using namespace description;
 
+namespace {
+
+// The numerics version of 0.2.0, the last release with the defaults below.
+constexpr std::int64_t kFormerNumerics = 16;
+
+// The table of former defaults. Each row(key, member, former value) names a key that is always
+// stored today, so a stored scenario that lacks it is older than the key or left it unset.
+template <class Row>
+class FormerDefaults {
+ public:
+  explicit FormerDefaults(Row row) : row_(row) {}
+
+  void of(Scenario& scenario) const {
+    ClusterConfig& cluster = scenario.cluster;
+    row_("cluster.precision", cluster.precision, sim::Precision::kFloat32);
+    if (cluster.network.link == kDefaultLink) of_default_link(cluster.network);
+    of("topology", scenario.topology);
+    if (scenario.script) return;
+    row_("cluster.network.collective", cluster.network.collective, sim::AllReduce::kRing);
+    row_("cluster.network.bucket", cluster.network.bucket, base::Bytes{});
+    if (clients(scenario) > nodes(scenario.topology))
+      row_("cluster.client_state.owner", cluster.client_state.owner,
+           sim::PrivateState::Owner::kNode);
+    if (auto* workload = std::get_if<NetworkWorkload>(&scenario.workload))
+      row_("workload.batch_size", workload->batch_size, 32);  // today a DataLoader's
+    row_("optimizer.clip_after_average", scenario.optimizer.clip_after_average, false);
+    if (auto* muon = std::get_if<sim::Muon>(&scenario.optimizer.rule))
+      row_("optimizer.adamw_for", muon->adamw_for, std::vector<std::string>());
+    of("algorithm", scenario.algorithm);
+    for (std::size_t i = 0; i < scenario.phase.size(); ++i) {
+      Phase& phase = scenario.phase[i];
+      if (phase.algorithm) of(fmt::format("phase.{}.algorithm", i), *phase.algorithm);
+      if (phase.topology) of(fmt::format("phase.{}.topology", i), *phase.topology);
+    }
+  }
+
+ private:
+  // A given latency replaced the link by its bandwidth.
+  void of_default_link(NetworkConfig& network) const {
+    constexpr const char* kLink = "ethernet-10g";
+    row_("cluster.network.link", network.link,
+         network.latency ? std::nullopt : std::optional<std::string>(kLink));
+    if (!network.link)
+      row_("cluster.network.bandwidth", network.bandwidth, sim::load_link(kLink).bandwidth);
+  }
+
+  void of(const std::string& table, topologies::TopologySpec& topology) const {
+    std::visit(
+        [&](auto& family) {
+          if constexpr (requires { family.seed; })
+            row_(table + ".seed", family.seed, topologies::kDefaultSeed);
+        },
+        topology.family);
+  }
+
+  void of(const std::string& table, AlgorithmConfig& algorithm) const {
+    using namespace sim;
+    const auto row = [&](const char* key, auto& member, const auto& former) {
+      row_(table + "." + key, member, former);
+    };
+    const auto of_round = [&](auto& round) {
+      row("weights", round.weights, ClientWeights::kUniform);
+      row("optimizer_state", round.optimizer_state, OptimizerState::kNode);
+      row("average_buffers", round.average_buffers, false);
+    };
+    RuleConfig& rule = algorithm.rule;
+    if (auto* own = std::get_if<FedAvg::Config>(&rule))
+      of_round(*own);
+    else if (has_rounds(rule))
+      of_round(algorithm.round);
+    if (auto* own = std::get_if<Centralized::Config>(&rule))
+      row("average", own->average, Centralized::Average::kParameters);
+    if (auto* own = std::get_if<SparseLoCo::Config>(&rule))
+      row("average_over", own->average_over, AverageOver::kNodes);
+    if (auto* own = std::get_if<RelaySgd::Config>(&rule))
+      row("normalization", own->normalization, RelaySgd::Normalization::kReceived);
+    if (auto* own = std::get_if<Shatter::Config>(&rule)) {
+      row("random_fragments", own->random_fragments, false);
+      row("virtual_nodes", own->virtual_nodes, false);
+    }
+    if (auto* own = std::get_if<DivShare::Config>(&rule)) {
+      row("copies", own->copies, 1);
+      row("random_fragments", own->random_fragments, false);
+      row("drop_stale", own->drop_stale, false);
+    }
+    if (auto* own = std::get_if<DecoupledDiLoCo::Config>(&rule)) {
+      row("radial_average", own->radial_average, false);
+      row("plain_average_for", own->plain_average_for, std::vector<std::string>());
+    }
+  }
+
+  Row row_;
+};
+
+// Gives the former default to each key for which `applies` holds.
+void set_former_defaults(Scenario& scenario, const auto& applies) {
+  FormerDefaults([&](const std::string& key, auto& member, const auto& former) {
+    if (applies(key)) member = former;
+  }).of(scenario);
+}
+
+}  // namespace
+
 Scenario stored_scenario(std::string_view text, const std::string& file, const StoredPaths& paths) {
   Report report({file});
   Value root = parse_document(text, file);
@@ -21,8 +126,31 @@ Scenario stored_scenario(std::string_view text, const std::string& file, const S
   scenario_format().read(root, {reading, ""}, scenario);
   report.throw_if_any();
   resolve_alternatives(scenario, root);
+  set_former_defaults(scenario, [&](const std::string& key) { return !find_value(root, key); });
   scenario.former_values = FormerValues::in(root);
   return scenario;
+}
+
+bool lacks_keys(std::string_view text, Scenario stored) {
+  const Value root = parse_document(text, "");
+  bool lacks = false;
+  set_former_defaults(stored,
+                      [&](const std::string& key) { return lacks |= !find_value(root, key); });
+  return lacks;
+}
+
+// A user who removes a key that a run of this version was given has changed the experiment.
+Scenario with_former_defaults(const Scenario& scenario, const Scenario& stored,
+                              std::int64_t numerics_version) {
+  if (numerics_version > kFormerNumerics) return scenario;
+  Scenario former = scenario, resumed = scenario;
+  set_former_defaults(former,
+                      [&](const std::string& key) { return !scenario.given.contains(key); });
+  const std::vector<Difference> others = differences(stored, former);
+  set_former_defaults(resumed, [&](const std::string& key) {
+    return !scenario.given.contains(key) && std::ranges::count(others, key, &Difference::key) == 0;
+  });
+  return resumed;
 }
 
 std::vector<std::string> paths_in(const Scenario& scenario) {

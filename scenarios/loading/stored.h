@@ -7,9 +7,13 @@
 // the contents of its graphs, fabrics, models and libraries. Its keys aren't checked against each
 // other, so a rule that a later version adds doesn't lock out an earlier result.
 //
+// Defaults change, so stored.cpp has a table of the former ones. It fills in what an earlier
+// version's text lacks, and lets that version's runs resume from a file that relied on them.
+//
 // Errors: InputError if the text has keys or values that this version doesn't know.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,6 +28,14 @@ using description::StoredPaths;
 /// `file` names the result in messages.
 Scenario stored_scenario(std::string_view text, const std::string& file,
                          const StoredPaths& paths = {});
+
+/// Returns whether the text of `stored` lacks a key whose default has changed since.
+bool lacks_keys(std::string_view text, Scenario stored);
+
+/// Returns `scenario` with the stored value of each key that it doesn't give, if that value was the
+/// default of the build that began the stored run. That build had this numerics version.
+Scenario with_former_defaults(const Scenario& scenario, const Scenario& stored,
+                              std::int64_t numerics_version);
 
 /// Returns the values of all keys that are paths, of inputs and outputs alike.
 std::vector<std::string> paths_in(const Scenario& scenario);

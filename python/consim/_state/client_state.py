@@ -28,7 +28,7 @@ _STAYS = (
 class Owner(enum.IntEnum):
     """As StateOwner in sim/learning/learner/learner.h."""
 
-    MODEL, UNDECLARED, NODE, CLIENT = range(4)
+    MODEL, NODE, CLIENT = range(3)
 
 
 class Kind(enum.Enum):
@@ -76,10 +76,11 @@ class ClientState(NamedTuple):
     """The scenario's keys that concern ownership."""
 
     is_private: Callable[[str], bool] = lambda name: False
-    moves_attributes: bool | None = None  # None if their owner isn't declared
+    moves_attributes: bool = False
     samples_clients: bool = False
     averages_buffers: bool = False
     optimizer_state: str = "node"
+    is_declared: bool = False  # whether a key has chosen the owner of attributes
 
     def owners(self, replica: Replica) -> list[Owner]:
         """Returns the owner of each block of the row."""
@@ -93,9 +94,9 @@ class ClientState(NamedTuple):
     def _owner(self, kind: Kind, fits_float32: bool = True) -> Owner:
         if kind is Kind.BUFFER and (fits_float32 or self.averages_buffers or not self.moves_attributes):
             return Owner.MODEL
-        if self.moves_attributes is not None:
-            return Owner.CLIENT if self.moves_attributes else Owner.NODE
-        return {Kind.STATISTICS: Owner.MODEL, Kind.FROZEN: Owner.NODE}.get(kind, Owner.UNDECLARED)
+        if kind is Kind.STATISTICS and not self.is_declared:
+            return Owner.MODEL
+        return Owner.CLIENT if self.moves_attributes else Owner.NODE
 
     def buffers_for_row(self, replica: Replica) -> Iterator[str]:
         """Yields the buffers that the row must hold, whether or not the trial steps change them."""
@@ -106,8 +107,8 @@ class ClientState(NamedTuple):
                 if is_kept and self._owner(kinds.of(slot), not form.leaves[0].is_wide) is Owner.MODEL:
                     yield name
 
-    def note_undeclared(self, replica: Replica, changed: Iterable[reach.Slot]) -> None:
-        """Names the attributes whose treatment the user hasn't chosen. The replica must be active."""
+    def check_changes(self, replica: Replica, changed: Iterable[reach.Slot]) -> None:
+        """Rejects what a client would inherit, and names what isn't averaged. The replica must be active."""
         if not (self.samples_clients or self.averages_buffers):
             return
         kinds, state, note = Kinds(replica), replica.state, replica.findings.note
@@ -124,38 +125,35 @@ class ClientState(NamedTuple):
 
         if self.averages_buffers and (names := of(Kind.LOOSE)):
             note(f"algorithm.average_buffers: leaves out {_listed(names)}, since it needs buffers of a fixed shape")
-        if self.moves_attributes is not None:
-            if self.averages_buffers and (names := of(Kind.STATISTICS)):
-                note(f"algorithm.average_buffers: leaves out {_listed(names)} of a frozen submodule, as {_KEY} says")
-            return
-        advice = f'set {_KEY} to "client" or "node"'
-        if self.averages_buffers and (names := of(Kind.PLAIN)):
-            note(f"algorithm.average_buffers: averages the attributes {_listed(names)} too; if not wanted, {advice}")
-        kept = of(Kind.FROZEN) if self.averages_buffers else of(Kind.FROZEN, Kind.PLAIN)
-        self._note_kept(kept + (of(Kind.LOOSE) if self.samples_clients else []), note)
+        if self.is_declared and self.averages_buffers and (names := of(Kind.STATISTICS)):
+            note(f"algorithm.average_buffers: leaves out {_listed(names)} of a frozen submodule, as {_KEY} says")
+        self._reject_inherited(of(Kind.FROZEN, Kind.PLAIN, Kind.LOOSE))
 
-    def _note_kept(self, names: list[str], note: Callable[[str], None]) -> None:
-        if names and self.samples_clients:
-            note(
-                f"cluster.clients: a sampled client inherits the model's attributes {_listed(names)} from another "
-                f'client; set {_KEY} to "client" or "node"'
+    @property
+    def _must_not_change(self) -> bool:
+        """Whether the next client would find changed attributes, although no key has chosen that."""
+        return self.samples_clients and not (self.moves_attributes or self.is_declared)
+
+    def _reject_inherited(self, names: list[str]) -> None:
+        if names and self._must_not_change:
+            raise _engine.InputError(
+                f"cluster.clients: a sampled client would inherit the model's attributes {_listed(names)} from another "
+                "client, since they can't follow it with a quorum or a delayed average; remove that, or set "
+                f'{_KEY} to "node"'
             )
-        elif names:
-            note(f"algorithm.average_buffers: the attributes {_listed(names)} aren't buffers, and stay on each node")
 
     def check_row(self, first: Replica, row: numpy.ndarray, initial: numpy.ndarray) -> None:
-        """Names the frozen parts that have changed in an evaluated row, although no trial step changed them."""
-        if self.moves_attributes is not None or not (self.samples_clients or self.averages_buffers):
+        """Rejects frozen parts that have changed in an evaluated row, although no trial step changed them."""
+        if not self._must_not_change:
             return
-        kinds, named = Kinds(first), first.findings.named
+        kinds = Kinds(first)
         late = [
             name
             for name, one in first.state.entries.items()
-            if name not in named and kinds.of(one.slot) is Kind.FROZEN and not self.is_private(name)
+            if kinds.of(one.slot) is Kind.FROZEN and not self.is_private(name)
             if not numpy.allclose(row[one.whole], initial[one.whole], rtol=1e-6, atol=0, equal_nan=True)  # it is a mean
         ]
-        named.update(late)
-        self._note_kept(late, first.findings.note)
+        self._reject_inherited(late)
 
     def reject_stale_context(self, reads: set[str]) -> None:
         """Raises InputError if the function for `optimizer=` isn't called again when what it has read changes."""
@@ -180,7 +178,7 @@ class ClientState(NamedTuple):
                     raise _engine.InputError(_STAYS.format(slot.name))
             if late := [one for one in left if one.name not in replica.findings.named]:
                 replica.findings.named.update(one.name for one in late)
-                self.note_undeclared(replica, late)
+                self.check_changes(replica, late)
 
 
 def _is_statistic(slot: reach.Slot, leaf: Leaf, replica: Replica) -> bool:

@@ -117,7 +117,7 @@ def _note_owners(node: Replica, initial: numpy.ndarray, owners: ClientState) -> 
         changed = [one.slot for one in entries if row[one.whole].tobytes() != initial[one.whole].tobytes()]
         changed += [one.slot for one in node.changes()]
         node.findings.named.update(one.name for one in changed)
-        owners.note_undeclared(node, changed)
+        owners.check_changes(node, changed)
 
 
 def _extend_row(node: Replica, forms: dict[str, Form | None]) -> None:

@@ -132,10 +132,9 @@ class Row {
 
 /// The owner of a tensor in the row of buffers, which also holds other state of a custom model.
 enum class StateOwner : std::uint8_t {
-  kModel,       ///< a buffer: it is averaged on request, and otherwise stays on its node
-  kUndeclared,  ///< an attribute without a declared owner, which is treated like a buffer
-  kNode,        ///< stays on its node, and is never sent
-  kClient       ///< follows its client, and is never sent
+  kModel,  ///< a buffer: it is averaged on request, and otherwise stays on its node
+  kNode,   ///< stays on its node, and is never sent
+  kClient  ///< follows its client, and is never sent
 };
 
 /// One named tensor within the parameter row, such as a layer's weight.
@@ -381,8 +380,6 @@ class Learner {
   virtual const CustomOptimizer* custom_optimizer() const { return nullptr; }
   /// Returns new models for a run's nodes, or null if the rows hold all of their state.
   virtual std::shared_ptr<NodeModels> start_models(int /*nodes*/) const { return {}; }
-  /// Whether training is known to change the attributes of these models (node_models.h).
-  virtual bool changes_attributes() const { return false; }
   /// Returns the memory that the models of this many nodes take besides their rows, in bytes.
   virtual std::int64_t model_bytes(int /*nodes*/) const { return 0; }
   /// Returns the number of parts of the gradient sample: a fixed subset of the training data whose
