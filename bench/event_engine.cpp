@@ -66,7 +66,8 @@ Cluster cluster_of(int n) {
           .seed = 1,
           .step_time = {kStepTime},
           .jitter = LogNormal{kSigma},
-          .link = {.latency = kLatency, .bandwidth = {1.25e9}, .sharing = Sharing::kNic}};
+          .link = {.latency = kLatency, .bandwidth = {1.25e9}, .sharing = Sharing::kNic},
+          .all_reduce = AllReduce::kNccl};  // the default of scenarios
 }
 
 void count(benchmark::State& state, std::uint64_t messages) {

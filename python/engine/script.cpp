@@ -98,9 +98,10 @@ void bind_calls(nb::class_<ScriptRun>& type) {
           "send",
           [](ScriptRun& run, int rank, Request request, int to, int channel,
              const nb::tuple& sent) {
-            const auto [size, nccl_ranks] = nb::cast<std::tuple<std::int64_t, int>>(sent);
+            const auto [size, nccl_ranks, is_gloo] =
+                nb::cast<std::tuple<std::int64_t, int, bool>>(sent);
             submit<Replay::PostSend>(run, rank, request, to, channel, base::Bytes{size},
-                                     nccl_ranks);
+                                     sim::SendLibrary{nccl_ranks, is_gloo});
           },
           "rank"_a, "request"_a, "to"_a, "channel"_a, "sent"_a)
       .def("receive", &submit<Replay::PostReceive, Request, int, int>, "rank"_a, "request"_a,

@@ -365,9 +365,10 @@ ComparisonReport compare_methods(const ComparisonDesign& design, const fs::path&
   const auto write = [&](const AnswerFile& file, const std::string& text) {
     replace_file(folder / file.name, std::string(file.mark) + text);
   };
-  write(kScenarioFile, as_lines(writer.summary(), "# ") +
-                           to_toml(without_secrets(
-                               as_single_run(trials.scenario_of(best.method, *best.measured)))));
+  write(
+      kScenarioFile,
+      as_lines(writer.summary(), "# ") +
+          to_toml(without_secrets(as_single_run(trials.scenario_of(best.method, *best.measured)))));
   write(kLatexFile, writer.latex());
   write(kChartFile, draw(writer.figure()));
   replace_file(folder / kJsonFile.name, writer.json());

@@ -202,7 +202,7 @@ struct Change {
   Predicate times = no_run;  ///< for simulated times and traffic alone
 };
 // The last version that changed the results of launched scripts, which have no Assembly.
-constexpr std::int64_t kLastChangeOfScripts = 16;
+constexpr std::int64_t kLastChangeOfScripts = 17;
 constexpr std::array kChanges = {
     Change{2, "steps and messages take different simulated times", no_run,
            [](const Scenario&, const Assembly&) { return true; }},

@@ -34,6 +34,12 @@ namespace consim::sim {
 struct Cluster;
 struct Route;
 
+/// The library that sends a message; by default none.
+struct SendLibrary {
+  int nccl_ranks = 0;  ///< size of the communicator if NCCL sends it, and otherwise 0
+  bool is_gloo = false;
+};
+
 struct SendCost {
   base::Duration start{};
   base::Bandwidth rate{std::numeric_limits<double>::infinity()};

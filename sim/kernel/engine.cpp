@@ -42,10 +42,10 @@ Engine::Engine(const Cluster& cluster, Parts parts)
       steps_(parts.algorithm.steps().end),
       asynchronous_(parts.algorithm.asynchronous()),
       has_client_links_(has_client_links(cluster)),
-      is_gloo_(cluster.all_reduce == AllReduce::kGloo && !cluster.fabric.is_store),
       may_be_delayed_(Dispatch::is_needed(cluster) || cluster.loss.probability > 0 ||
                       !std::holds_alternative<NoOutages>(cluster.outages)),
-      nccl_ranks_(sends_with_nccl(cluster) ? cluster.nodes : 0),
+      library_{sends_with_nccl(cluster) ? cluster.nodes : 0,
+               cluster.all_reduce == AllReduce::kGloo && !cluster.fabric.is_store},
       network_(cluster.link.wire(), cluster.nodes),
       outages_(cluster.outages, cluster.nodes, cluster.seed),
       nodes_(static_cast<std::size_t>(cluster.nodes)),

@@ -63,6 +63,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <tuple>
 #include <vector>
 
 #include "base/hash.h"
@@ -141,9 +142,9 @@ class Engine final : private Driver {
   void occupy(NodeId node, std::uint32_t step, base::Duration work);
   /// Gives an idle node ComputeDone after `delay`, or when it is next online.
   void wake(NodeId node, base::Duration delay, std::uint32_t step = 0);
-  /// Starts a message whose receiver is ready. If NCCL sends it, `nccl_ranks` is the size of the
-  /// communicator. It counts as started `lead` ago, which must not exceed its latency.
-  void transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, int nccl_ranks = 0,
+  /// Starts a message whose receiver is ready, with the caller's `library` unless the cluster names
+  /// one. It counts as started `lead` ago, which must not exceed its latency.
+  void transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, SendLibrary library = {},
                 base::Duration lead = {});
   /// Returns the latency of the route between two nodes.
   base::Duration latency(NodeId from, NodeId to);
@@ -277,7 +278,7 @@ class Engine final : private Driver {
   base::Bytes size_of(NodeId node, const Send& intent) const;
   base::Duration latency_of(const Event& message);
   base::Bandwidth rate_of(const Event& message);
-  SendCost library_cost(const Event& message, int nccl_ranks);
+  SendCost library_cost(const Event& message, SendLibrary library);
   std::optional<base::Time> turn_of(const Event& message);
   base::Duration download_left(const Event& message, base::Time time);
   void prepare(Event& message, bool repeats);
@@ -292,7 +293,7 @@ class Engine final : private Driver {
   void bucket_ready(const Event& event);
   base::Bytes finish_buckets(NodeId node, Tag tag);
   void limit(const Event& message, base::Time ready, const SendCost& cost);
-  void depart(Event message, int nccl_ranks, base::Duration lead = {});
+  void depart(Event message, SendLibrary library, base::Duration lead = {});
   void enter_network(Event& message, base::Time begin, std::int64_t copies);
   base::Time carry_between_clients(const Event& message, base::Time begin);
   void packet_arrived(Event message);
@@ -317,9 +318,10 @@ class Engine final : private Driver {
   std::uint32_t steps_;    ///< total number of logical steps
   bool asynchronous_;      ///< cached Algorithm::asynchronous()
   bool has_client_links_;  ///< see sim/cluster/client_speeds.h
-  bool is_gloo_;           ///< whether gloo sends the messages
   bool may_be_delayed_;    ///< whether a message can enter the network later than it starts
-  int nccl_ranks_;         ///< 0 unless NCCL sends the algorithm's messages
+  SendLibrary library_;    ///< of the algorithm's messages
+  /// The size, ranks and cost of NCCL's last send. Without a fabric, nothing else decides the cost.
+  std::tuple<base::Bytes, int, SendCost> last_send_ = {};
   /// Whether the run began before checkpoint format 16. It then continues as it began: messages
   /// leave at once and whole, without NCCL's costs.
   bool is_legacy_ = false;

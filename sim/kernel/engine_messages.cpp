@@ -90,13 +90,17 @@ base::Bandwidth Engine::rate_of(const Event& message) {
   return flows_ ? flows_->bandwidth(message) : cluster_.link.bandwidth;
 }
 
-SendCost Engine::library_cost(const Event& message, int nccl_ranks) {
+inline SendCost Engine::library_cost(const Event& message, SendLibrary library) {
   if (is_legacy_) return {};
   // gloo's sender waits for the receiver's notification.
-  if (nccl_ranks == 0)
-    return {is_gloo_ && message.is_matched ? latency_of(message) : base::Duration{}};
-  return nccl_send_cost(cluster_, flows_ ? &flows_->route(message) : nullptr, message.size(),
-                        nccl_ranks);
+  if (library.nccl_ranks == 0)
+    return {library.is_gloo && message.is_matched ? latency_of(message) : base::Duration{}};
+  const auto& [size, ranks, cost] = last_send_;
+  if (flows_ || size != message.size() || ranks != library.nccl_ranks)
+    last_send_ = {message.size(), library.nccl_ranks,
+                  nccl_send_cost(cluster_, flows_ ? &flows_->route(message) : nullptr,
+                                 message.size(), library.nccl_ranks)};
+  return cost;
 }
 
 // Returns when an expiring message leaves its sender's queue, or nothing if it is dropped.
@@ -104,7 +108,7 @@ std::optional<base::Time> Engine::turn_of(const Event& message) {
   const NodeId sender = message.source;
   const base::Duration work = compute_time(cluster_, sender, message.tag.step);
   const base::Time end = outages_.any() ? outages_.end_of(sender, now_, work) : now_ + work;
-  const base::Bandwidth rate = std::min(rate_of(message), library_cost(message, nccl_ranks_).rate);
+  const base::Bandwidth rate = std::min(rate_of(message), library_cost(message, library_).rate);
   base::Duration busy = times(copies_of(message), base::transfer_time(message.size(), rate));
   if (dispatch_) busy = std::max(busy, dispatch_->work({sender, message.target, message.size()}));
   return send_queues_.admit(sender, {online(sender), std::min(end, base::kEndOfTime)}, busy);
@@ -169,14 +173,14 @@ base::Duration Engine::latency(NodeId from, NodeId to) {
   return latency_of({.time = now_, .target = to, .source = from});
 }
 
-void Engine::transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, int nccl_ranks,
+void Engine::transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, SendLibrary library,
                       base::Duration lead) {
   if (time_exhausted_) return;
   Event message{.time = now_, .target = to, .source = from, .tag = tag};
   set_fields(message, {.size = checked(size), .is_matched = true});
   prepare(message, false);
-  const bool is_nccl = cluster_.all_reduce == AllReduce::kNccl;
-  depart(message, nccl_ranks == 0 && is_nccl ? nccl_ranks_ : nccl_ranks, lead);
+  const bool is_callers = library.nccl_ranks > 0 || cluster_.all_reduce == AllReduce::kBackend;
+  depart(message, is_callers ? library : library_, lead);
 }
 
 void Engine::send_locally(NodeId id, const Send& intent) {
@@ -213,20 +217,20 @@ void Engine::send(NodeId id, const Send& intent) {
   if (waits)
     offer(message, Rendezvous::Turn::kLast);
   else
-    depart(message, nccl_ranks_);
+    depart(message, library_);
 }
 
 inline void Engine::offer(const Event& message, std::uint32_t bucket) {
   if (!cluster_.fabric.is_store) rendezvous_.await(message.source);  // it is done with an upload
   if (rendezvous_.has_posted(message.target, {message.tag, bucket}))
-    depart(message, nccl_ranks_);
+    depart(message, library_);
   else
     rendezvous_.hold(message, bucket);
 }
 
 void Engine::post(NodeId node, Rendezvous::Turn turn) {
   rendezvous_.post(node, turn, [&](const Event& message) {
-    if (!time_exhausted_) depart(message, nccl_ranks_);
+    if (!time_exhausted_) depart(message, library_);
   });
 }
 
@@ -317,7 +321,7 @@ inline void Engine::enter_network(Event& message, base::Time begin, std::int64_t
 }
 
 // Adds the limits of the message's connection, if it has any.
-void Engine::limit(const Event& message, base::Time ready, const SendCost& cost) {
+inline void Engine::limit(const Event& message, base::Time ready, const SendCost& cost) {
   const bool is_bucket =
       message.is_awaited && !buckets_.empty() && buckets_of(message.source).belong_to(message.tag);
   const base::Bandwidth rate = rate_of(message);
@@ -327,7 +331,7 @@ void Engine::limit(const Event& message, base::Time ready, const SendCost& cost)
 }
 
 // Starts the message, at message.time at the earliest.
-void Engine::depart(Event message, int nccl_ranks, base::Duration lead) {
+void Engine::depart(Event message, SendLibrary library, base::Duration lead) {
   const NodeId from = message.source, to = message.target;
   NodeAccount& sender = at(from);
   message.sequence = sender.sequence;
@@ -346,8 +350,8 @@ void Engine::depart(Event message, int nccl_ranks, base::Duration lead) {
     sending.start = wait - sending.on_host - sending.overhead;
   }
   ready -= lead;
-  if (nccl_ranks > 0 || is_gloo_ || !buckets_.empty()) [[unlikely]] {
-    const SendCost cost = library_cost(message, nccl_ranks);
+  if (library.nccl_ranks > 0 || library.is_gloo || !buckets_.empty()) {
+    const SendCost cost = library_cost(message, library);
     limit(message, ready, cost);
     ready += cost.start;
     sending.start += cost.start;

@@ -153,7 +153,7 @@ void Replay::match(NodeId caller, NodeId receiver, int channel) {
 void Replay::start(const Message& message) {
   const auto& [from, step, send, posted, arrival, last] = message;
   const base::Duration lead = std::min(engine_.now() - posted, engine_.latency(from, send.to));
-  engine_.transfer(from, send.to, {step, send.request}, send.size, send.nccl_ranks, lead);
+  engine_.transfer(from, send.to, {step, send.request}, send.size, send.library, lead);
 }
 
 // As in gossip algorithms, a node sends in order of the receivers' index offsets, so that

@@ -59,7 +59,7 @@ class Replay final : private Algorithm, private Observer {
     NodeId to = 0;
     int channel = 0;
     base::Bytes size = {};
-    int nccl_ranks = 0;  ///< size of the communicator if NCCL sends it, and otherwise 0
+    SendLibrary library = {};
   };
   struct PostReceive {
     Request request = 0;

@@ -371,7 +371,7 @@ class Coordinator:
         rank.posted[caller.request] = _Posted(f"send with tag {channel[1]} ({caller.place})", [to])
         self._outcome.send(rank.number, [to], [block])
         self._exchange.send(caller, to, self._channels[channel], block)
-        timed = timing.bytes(block.spec), timing.nccl_ranks
+        timed = timing.bytes(block.spec), timing.nccl_ranks, timing.is_gloo
         self._run.send(rank.number, caller.request, to, self._channels[channel], timed)
 
     def on_receive(self, rank: _Rank, caller: Caller, source: int, channel: tuple[Group, int], spec: Spec) -> None:
