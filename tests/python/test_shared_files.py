@@ -39,7 +39,8 @@ def logged_in(context):
     return torch.nn.Linear(2, 2)
 
 
-TASK = {"model": logged_in, "loss": torch.nn.functional.mse_loss, "train": (torch.ones(128, 2), torch.ones(128, 2))}
+DATA = torch.ones(128, 2), torch.ones(128, 2)
+TASK = {"model": logged_in, "loss": torch.nn.functional.mse_loss, "train": DATA, "test": DATA}
 
 
 class InFolder(unittest.TestCase):
@@ -114,7 +115,7 @@ class ReportsAndExports(InFolder):
         for name in ("one", "two"):
             os.makedirs(f"my graphs/{name}")
             pathlib.Path(f"my graphs/{name}/edges.txt").write_text("0 1\n1 2\n" + "2 0\n" * (name == "two"))
-            topology = {"family": "edges", "file": f"my graphs/{name}/edges.txt"}
+            topology = {"family": "file", "path": f"my graphs/{name}/edges.txt"}
             consim.run({**RING, "topology": topology, "workload": {"dataset": "quadratic"}}, output=f"out/{name}.h5")
             with h5py.File(f"out/{name}.h5", "r+") as file:
                 text = file["scenario"][()] + f'\n[params]\nhub_token = "{TOKEN}-{name}"\n'.encode()
