@@ -74,26 +74,27 @@ void reject_outdated_results(const std::vector<PlannedRun>& runs) {
   problems.throw_if_any();
 }
 
-// Gives each point the defaults of its oldest result with any seed, or else of the sweep's oldest
-// result, so that further points belong to the same experiment.
+// Gives each point the defaults of its result. A new point gets those of another seed, or else of
+// the oldest result, so that it belongs to the same experiment.
 void keep_former_defaults(std::vector<scenarios::SweepPoint>& points) {
-  using Stored = std::pair<std::int64_t, scenarios::Scenario>;  // with its numerics version
-  std::map<std::optional<std::string>, Stored> oldest;          // by name without the seed
+  std::map<std::string, scenarios::Scenario> stored;  // by name, with and without the seed
+  std::string oldest;
+  std::int64_t version = base::kNumericsVersion;
   base::AllProblems ignored;  // planning reports an unreadable result
   for (const scenarios::SweepPoint& point : points)
     ignored.of([&] {
       const results::ResultFile file = results::read_description(*point.scenario.output.path);
-      const Stored own{file.summary.attributes.program_numerics, stored_like(point.scenario, file)};
-      for (const auto& name :
-           {std::optional(point.name_without_seed), std::optional<std::string>()})
-        if (Stored& known = oldest.try_emplace(name, own).first->second; own.first < known.first)
-          known = own;
+      stored[point.name] = stored_like(point.scenario, file);
+      stored.try_emplace(point.name_without_seed, stored[point.name]);
+      if (file.summary.attributes.program_numerics < version) oldest = point.name;
+      version = std::min(version, file.summary.attributes.program_numerics);
     });
   if (oldest.empty()) return;
   for (scenarios::SweepPoint& point : points) {
-    const auto found = oldest.find(point.name_without_seed);
-    const auto& [version, stored] = (found != oldest.end() ? found : oldest.begin())->second;
-    point.scenario = with_former_defaults(point.scenario, stored, version);
+    const std::string& like = stored.contains(point.name)                ? point.name
+                              : stored.contains(point.name_without_seed) ? point.name_without_seed
+                                                                         : oldest;
+    point.scenario = with_former_defaults(point.scenario, stored.at(like), version);
   }
 }
 

@@ -75,7 +75,7 @@ class Points(BatchTest):
                     (part.split("=")[1] for part in point["name"].split(",")),
                 )
             ]
-            self.run_ok("run", self.folder / "scenario.toml", *words, "-o", alone, "--overwrite")
+            self.run_ok("run", self.folder / "scenario.toml", *words, "--set", "output.models=none", "-o", alone, "--overwrite")
             self.assert_same_result(alone, point["result"])
         before = {path: path.read_bytes() for path in self.files()}
         again = self.batch(self.sweep())

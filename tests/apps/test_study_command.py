@@ -86,7 +86,7 @@ class EqualHessians(program.ProgramTest):
             phases = "phase = [{{ until = 0.5, algorithm = {} }}, {{ algorithm = {} }}]".format(*algorithms)
             alone = self.folder / f"{arm['name']}.h5"
             changes = ("--set", "seed=2", "--set", "cluster.network.collective=fastest")
-            self.run_ok("run", self.scenario(QUADRATIC + phases), *changes, "-o", alone)
+            self.run_ok("run", self.scenario(QUADRATIC + phases), *changes, "--set", "output.models=none", "-o", alone)
             self.assert_same_result(alone, self.out / f"{arm['name']},seed=2.h5")
 
     def test_a_study_that_is_killed_moved_and_repeated_gives_the_same_answer(self):
@@ -123,7 +123,7 @@ class EqualHessians(program.ProgramTest):
         self.assertEqual({path: path.stat().st_mtime_ns for path in before}, before)
 
     def test_the_recommended_scenario_is_the_one_that_was_confirmed(self):
-        self.run_ok("run", self.out / "recommended.toml", "-o", self.folder / "a.h5")
+        self.run_ok("run", self.out / "recommended.toml", "--set", "output.models=none", "-o", self.folder / "a.h5")
         [confirmed] = self.out.glob("confirmation/recommended*seed=1001.h5")
         self.assert_same_result(self.folder / "a.h5", confirmed)
 

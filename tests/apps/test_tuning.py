@@ -70,6 +70,8 @@ class Tuning(TuningTest):
             "run.evaluate_every_epochs=4",
             "--set",
             "seed=2",
+            "--set",
+            "output.models=none",
             "-o",
             alone,
         )

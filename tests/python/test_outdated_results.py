@@ -66,15 +66,15 @@ class OutdatedResults(unittest.TestCase):
 
     def test_a_former_default_is_refused_or_kept_for_further_runs(self):
         scenario = {**SCENARIO, "algorithm": ARMS["exact"]["algorithm"]}
-        consim.sweep(scenario, axes={"seed": [1]}, output_dir="out")
+        consim.sweep(scenario, axes={"workload.noise": [1], "seed": [1]}, output_dir="out")
         old = make_old(16)  # whose default was the ring
-        scenario["cluster"] = {"step_time": "1 ms"}
-        with self.assertRaisesRegex(consim.InputError, "default of cluster.network.collective.*keep_outdated=True"):
-            consim.sweep(scenario, axes={"seed": [1, 2]}, output_dir="out")
+        scenario["cluster"], axes = {"step_time": "1 ms"}, {"workload.noise": [1, 2], "seed": [1, 2]}
+        with self.assertRaisesRegex(consim.InputError, "the default of cluster.network.*keep_outdated=True"):
+            consim.sweep(scenario, axes=axes, output_dir="out")
         for _ in range(2):
-            kept = consim.sweep(scenario, axes={"seed": [1, 2]}, output_dir="out", keep_outdated=True)
-        self.assertEqual(contents()["seed=1"], old["seed=1"])
-        self.assertEqual(*(result.simulated_seconds for result in kept.results.values()))
+            kept = consim.sweep(scenario, axes=axes, output_dir="out", keep_outdated=True)
+        self.assertEqual(contents()["noise=1,seed=1"], old["noise=1,seed=1"])
+        self.assertEqual(len({result.simulated_seconds for result in kept.results.values()}), 1)
 
 
 if __name__ == "__main__":
