@@ -141,14 +141,14 @@ class Seeds(unittest.TestCase):
         graph = {"family": "random_regular", "nodes": 12, "degree": 3}
         scenario = {"topology": graph, "workload": {"dataset": "quadratic", "heterogeneity": 1.0}, "run": {"steps": 4}}
         done, notes = self.sweep("graphs", scenario)
-        self.assertEqual((notes, len(consim.table(self.folder / "graphs"))), ([], 1))
+        self.assertEqual((notes, len(consim.table(self.folder / "graphs", over_seeds=True))), ([], 1))
         second, third = done.results.values()
 
         def trajectory(source, keys):
-            return consim.run(source, set=keys).summary["trajectory_hash"]
+            return consim.run(source, set=keys).steps.consensus_distance.tolist()
 
         expected = trajectory(scenario, {"seed": 3, "topology.seed": 3})
-        self.assertEqual(third.summary["trajectory_hash"], expected)
+        self.assertEqual(third.steps.consensus_distance.tolist(), expected)
         self.assertEqual(trajectory(second.path, {"seed": 3}), expected)
         self.assertNotEqual(trajectory(scenario, {"seed": 3, "topology.seed": 1}), expected)
         own, following = ({"seed": 3, "phase": [{"topology": one}]} for one in ({**graph, "seed": 3}, graph))
