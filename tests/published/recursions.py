@@ -21,6 +21,7 @@ class Problem:
     momentum: float = 0.0
     nesterov: bool = False
     rounds: int = 1  # of gossip in a step
+    fragments: np.ndarray = None  # the random fragment of each column
 
     def gradient(self, x):
         return self.curvature * (x - self.minima) + self.weight_decay * x
@@ -86,7 +87,7 @@ def gossip_pga(p, period):
         yield x
 
 
-def allreduce(p, average="parameters"):
+def allreduce(p, average="gradients"):
     x, step = p.start, p.directions()
     if average == "gradients":
         x = mean(x)
@@ -241,13 +242,15 @@ def sgp(p, order="adapt_then_combine"):
         yield x / weight
 
 
-def relaysgd(p):
-    """On a path: the mean over all nodes j whose X of max(distance − 1, 0) steps ago is known."""
+def relaysgd(p, normalization="nodes"):
+    """On a path: the mean of each node's X of max(distance − 1, 0) steps ago. One's own start replaces unknown ones."""
     x, step, steps = p.start, p.directions(), []
     nodes = range(len(x))
     for rate in p.rates:
         steps.append(x - rate * step(p.gradient(x)))
         known = [[steps[-1 - ago][j] for j in nodes if (ago := max(abs(i - j) - 1, 0)) < len(steps)] for i in nodes]
+        if normalization == "nodes":
+            known = [each + [start] * (len(x) - len(each)) for each, start in zip(known, p.start, strict=True)]
         x = np.array([np.mean(each, axis=0) for each in known])
         yield x
 
@@ -327,12 +330,13 @@ def slowmo(p, period, slow_learning_rate, slow_momentum):
         yield x
 
 
-def fedavg(p, period):
+def fedavg(p, period, optimizer_state="fresh"):
     x, step = mean(p.start), p.directions()
     for t, rate in enumerate(p.rates, 1):
         x = x - rate * step(p.gradient(x))
         if t % period == 0:
             x = mean(x)
+            step = p.directions() if optimizer_state == "fresh" else step
         yield x
 
 
@@ -376,7 +380,7 @@ def in_two_bits(x):
     return rounded
 
 
-def sparseloco(p, period, outer_learning_rate, decay, compression):
+def sparseloco(p, period, outer_learning_rate, decay, compression, average_over="senders"):
     x = anchor = mean(p.start)
     left, step = 0 * p.start, p.directions()
     for t, rate in enumerate(p.rates, 1):
@@ -386,7 +390,8 @@ def sparseloco(p, period, outer_learning_rate, decay, compression):
             sent = top_k(left, compression)
             sent = in_two_bits(sent) if compression["two_bits"] else sent
             left = left - sent
-            x = anchor = anchor - outer_learning_rate * mean(sent)
+            share = np.maximum(mean(sent != 0), 1 / len(x)) if average_over == "senders" else 1
+            x = anchor = anchor - outer_learning_rate * mean(sent) / share
         yield x
 
 
@@ -411,13 +416,18 @@ def streaming_diloco(p, period, outer_learning_rate, outer_momentum, parts, dela
         yield x
 
 
-def shatter(p, pieces):
+def shatter(p, pieces, random_fragments=True):
     x, step = p.start, p.directions()
     for t, rate in enumerate(p.rates):
         x = x - rate * step(p.gradient(x))
         graphs = itertools.islice(itertools.cycle(p.graphs), t, None)
-        x = np.hstack([next(graphs) @ x[:, columns] for columns in columns_of(x, pieces)])
+        for columns in fragments_of(p, pieces, random_fragments):
+            x[:, columns] = next(graphs) @ x[:, columns]
         yield x
+
+
+def fragments_of(p, pieces, are_random):
+    return [p.fragments == k for k in range(pieces)] if are_random else columns_of(p.start, pieces)
 
 
 def columns_of(x, pieces):
@@ -539,9 +549,9 @@ class GossipLearning(Replay):
 class DivShare(Replay):
     """Each piece is averaged with the latest ones that have come from other nodes since the last step."""
 
-    def __init__(self, p, pieces, copies):
+    def __init__(self, p, pieces, random_fragments=True, **_):
         super().__init__(p)
-        self.columns, self.sent, self.came = columns_of(p.start, pieces), {}, {}
+        self.columns, self.sent, self.came = fragments_of(p, pieces, random_fragments), {}, {}
 
     def offer(self, node, other, step):
         self.sent[node, step] = self.x[node].copy()
@@ -559,8 +569,9 @@ class DivShare(Replay):
 class DecoupledDiLoCo(Replay):
     """The mean of what those nodes have moved that have joined, weighted by their steps since they joined the last."""
 
-    def __init__(self, p, period, outer_learning_rate, outer_momentum, parts, kept, quorum):
+    def __init__(self, p, period, outer_learning_rate, outer_momentum, parts, kept, quorum, radial_average=True):
         super().__init__(p)
+        self.is_radial = radial_average
         self.rate, self.momentum, self.kept = outer_learning_rate, outer_momentum, kept
         self.columns = columns_of(p.start, parts)
         self.anchor, self.velocities = mean(p.start), np.zeros_like(p.start)
@@ -578,7 +589,11 @@ class DecoupledDiLoCo(Replay):
             return
         columns = self.columns[number % len(self.columns)]
         moved, weights = zip(*self.joined[number].values(), strict=True)
-        moved = np.average(moved, axis=0, weights=weights)[columns]
+        moved = np.array(moved)[:, columns]
+        norms = np.linalg.norm(moved, axis=1, keepdims=True) if self.is_radial else 1
+        moved = np.average(moved / norms, axis=0, weights=weights)
+        if self.is_radial:  # the mean direction, with the mean norm
+            moved *= np.average(norms[:, 0], weights=weights) / np.linalg.norm(moved)
         velocity = self.velocities[node, columns] = self.momentum * self.velocities[node, columns] + moved
         self.anchor[node, columns] -= self.rate * (moved + self.momentum * velocity)
         new = self.kept * self.x[node, columns] + (1 - self.kept) * self.anchor[node, columns]

@@ -90,7 +90,7 @@ ALGORITHMS = [
     Algorithm("local_sgd", by.local_sgd, period=4, exact=True, refuses=ONCE),
     Algorithm("gossip_pga", by.gossip_pga, period=4),
     Algorithm("allreduce", by.allreduce, refuses=ONCE),
-    Algorithm("allreduce", by.allreduce, average="gradients", refuses=ONCE),
+    Algorithm("allreduce", by.allreduce, average="parameters", refuses=ONCE),
     Algorithm("gradient_tracking", by.gradient_tracking),
     Algorithm("gradient_tracking", by.gradient_tracking, form="adapt_then_combine"),
     Algorithm("d2", by.d2, graph=LAZY, refuses=FIXED),
@@ -108,6 +108,7 @@ ALGORITHMS = [
     Algorithm("sgp", by.sgp, graph=STAR, **FIRST),
     Algorithm("sgp", by.sgp, graph=STAR, **LAST),
     Algorithm("relaysgd", by.relaysgd, graph=PATH, refuses=FIXED + ONCE),
+    Algorithm("relaysgd", by.relaysgd, graph=PATH, normalization="received", refuses=FIXED + ONCE),
     Algorithm("choco", by.choco, **TOP_2, refuses=FIXED + ONCE),
     Algorithm("event_triggered", by.event_triggered, threshold=0.3, refuses=FIXED + ONCE),
     Algorithm("event_triggered", by.event_triggered, threshold=3, per_learning_rate=True, refuses=FIXED + ONCE),
@@ -117,20 +118,25 @@ ALGORITHMS = [
     Algorithm("robust_dsgd", by.trimmed_mean, refuses=ONCE),
     Algorithm("slowmo", by.slowmo, **SLOW),
     Algorithm("fedavg", by.fedavg, period=4, refuses=ONCE),
+    Algorithm("fedavg", by.fedavg, period=4, optimizer_state="node", refuses=ONCE),
     Algorithm("diloco", by.diloco, **OUTER, refuses=ONCE),
     Algorithm("diloco", by.diloco, **OUTER, outer_nesterov=False, refuses=ONCE),
     Algorithm("gasloc", by.gasloc, **OUTER, refuses=ONCE),
     Algorithm("noloco", by.noloco, **OUTER, consensus_step=0.6, refuses=ONCE),
     Algorithm("sparseloco", by.sparseloco, **SPARSE, graph=COMPLETE, refuses=FIXED + ONCE),
+    Algorithm("sparseloco", by.sparseloco, **SPARSE, graph=COMPLETE, average_over="nodes", refuses=FIXED + ONCE),
     Algorithm("streaming_diloco", by.streaming_diloco, **STREAM, refuses=ONCE),
     Algorithm("streaming_diloco", by.streaming_diloco, **{**STREAM, "delay": 0}, refuses=ONCE),
     Algorithm("shatter", by.shatter, pieces=3, refuses=ONCE),
+    Algorithm("shatter", by.shatter, pieces=3, random_fragments=False, refuses=ONCE),
     Algorithm("ad_psgd", by.AdPsgd, refuses=ALONE),
     Algorithm("swift", by.Swift, period=1, refuses=ALONE),
     Algorithm("swift", by.Swift, period=3, refuses=ALONE),
     Algorithm("gossip_learning", by.GossipLearning, refuses=ALONE),
-    Algorithm("divshare", by.DivShare, pieces=3, copies=2, refuses=ALONE),
+    Algorithm("divshare", by.DivShare, pieces=3, refuses=ALONE),
+    Algorithm("divshare", by.DivShare, pieces=3, copies=1, random_fragments=False, drop_stale=False, refuses=ALONE),
     Algorithm("decoupled_diloco", by.DecoupledDiLoCo, **READY, refuses=ALONE),
+    Algorithm("decoupled_diloco", by.DecoupledDiLoCo, **READY, radial_average=False, refuses=ALONE),
 ]
 
 # What an algorithm becomes in a limit, if the nodes begin with the same parameters.
@@ -139,7 +145,7 @@ PLAIN = {"period": 4, "outer_learning_rate": 0.8}
 LIMITS = {
     "all clients take part": (
         Algorithm("fedavg", by.fedavg, period=4),
-        Algorithm("diloco", by.diloco, period=4, outer_learning_rate=1.0, outer_momentum=0.0),
+        Algorithm("diloco", by.diloco, period=4, outer_learning_rate=1.0, outer_momentum=0.0, optimizer_state="fresh"),
     ),
     "two nodes whose outer steps average in pairs": (
         Algorithm("noloco", by.noloco, **OUTER, consensus_step=0.6, graph=TWO),
@@ -184,7 +190,7 @@ AMONG = {  # W of so many nodes
 }
 QUORUM = [
     Algorithm("allreduce", by.allreduce, average="parameters"),
-    Algorithm("allreduce", by.allreduce, average="gradients"),
+    Algorithm("allreduce", by.allreduce),
     Algorithm("local_sgd", by.local_sgd, period=4, exact=True),
     Algorithm("fedavg", by.fedavg, period=4),
     Algorithm("diloco", by.diloco, **OUTER),
@@ -259,6 +265,7 @@ class Published(unittest.TestCase):
         numbers = np.fromfile(path.with_suffix(".run"))
         minima, start, *found = numbers[STEPS:].reshape(-1, nodes, NUMBERS)
         problem = by.Problem(numbers[:STEPS], minima, start, graph[1], CURVATURE, **SITUATIONS[situation][2])
+        problem.fragments = np.fromfile(path.with_suffix(".fragments"))
         if path.with_suffix(".events").exists():
             replay = algorithm.recursion(problem)
             for event in np.fromfile(path.with_suffix(".events")).reshape(-1, 5 + NUMBERS):
@@ -290,6 +297,7 @@ class Published(unittest.TestCase):
             for begin, end, there in STAYS:
                 graphs = AMONG[algorithm.graph[0]](len(there))
                 problem = by.Problem(numbers[begin:end], minima[there], x[there], graphs, CURVATURE)
+                problem.fragments = np.fromfile(path.with_suffix(".fragments"))
                 steps = enumerate(algorithm.recursion(problem), begin)
                 for step, expected in steps:
                     x = x.copy()

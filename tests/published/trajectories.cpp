@@ -9,6 +9,7 @@
 //                  there, 2: a message is, 3: a mean is), the other node, step and round, and the
 //                  node's parameters before it. The other node is the one that a message comes from
 //                  or goes to; else −1, or −2 − r where the node joins mean r
+//   NAME.fragments doubles: the fragment that each parameter has been drawn for
 //   NAME.refused   in place of both: why the scenario isn't allowed
 //
 // trajectories: prints the kinds of algorithms, one a line.
@@ -26,6 +27,7 @@
 #include "scenarios/loading/load.h"
 #include "sim/algorithms/list.h"
 #include "sim/kernel/engine.h"
+#include "sim/learning/operations/random_fragments.h"
 
 namespace consim {
 namespace {
@@ -131,6 +133,10 @@ void train(const fs::path& path) {
   engine.start();
   engine.run();
 
+  const auto drawn = sim::random_fragments(parts.machine.learner->layout(),
+                                           sim::pieces_of(scenario.algorithm.rule), scenario.seed);
+  std::ofstream fragments(fs::path(path).replace_extension("fragments"), std::ios::binary);
+  write(fragments, std::vector<double>(drawn.begin(), drawn.end()));
   std::ofstream file(fs::path(path).replace_extension("run"), std::ios::binary);
   for (std::int64_t step = 0; step < parts.plan.steps; ++step)
     write(file, std::array{parts.learning_rate.at(step)});

@@ -15,9 +15,9 @@ TOLERANCE = 1e-5
 SIZES = {"embedding": 24, "head": 40}
 EPIDEMIC = {"family": "epidemic", "nodes": 8, "degree": 2}
 COMPLETE = {"family": "complete", "nodes": 8}
-SHATTER = {"kind": "shatter", "fragments": 4, "virtual_nodes": True, "random_fragments": True}
-DIVSHARE = {"kind": "divshare", "fragments": 10, "drop_stale": True, "random_fragments": True}
-RADIAL = {"kind": "decoupled_diloco", "period": 4, "fragments": 1, "quorum": 1.0, "radial_average": True}
+SHATTER = {"kind": "shatter", "fragments": 4}
+DIVSHARE = {"kind": "divshare", "fragments": 10}
+RADIAL = {"kind": "decoupled_diloco", "period": 4, "fragments": 1, "quorum": 1.0}
 SLOW = {"step_time": "10 ms", "message_size": "1 MB", "network": {"bandwidth": "25 MB/s"}}  # 4 ms per fragment
 
 
