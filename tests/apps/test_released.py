@@ -257,5 +257,30 @@ class PausedBy2a4a539e(PausedRuns, program.ProgramTest):
     REVISION, RESULTS, HAS_FIXED_TIMES = "2a4a539e", 14, False
 
 
+class PausedByB833ce38(PausedRuns, program.ProgramTest):
+    REVISION, RESULTS = "b833ce38", 43
+
+    @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "without LibTorch")
+    def test_the_unchanged_scenario_file_resumes_with_the_former_defaults(self):
+        scenario, result = self.stored / "network.toml", self.stored / "native-paused.h5"
+        changed = subprocess.run([program.PROGRAM, "run", scenario, "-o", result, "--resume", "--set",
+                                  "algorithm.weights=samples"], capture_output=True, text=True)
+        self.assertIn('algorithm.weights: is "uniform" in this file', changed.stderr)
+        status, steps, simulated, *_ = self.recorded["native-paused.h5"]
+        for _ in range(2):  # the second time finds the finished result, which this version has written
+            resumed = lines_of(self.run_ok("run", scenario, "-o", result, "--resume").stdout)
+            self.assertEqual({status, steps, simulated} - set(resumed), set())
+
+    def test_a_sweep_that_relied_on_the_defaults_keeps_its_values_and_its_meaning(self):
+        table = self.run_ok("table", self.stored / "defaults", "--value", "train_loss", "--value", "simulated_seconds")
+        self.assertEqual(lines_of(table.stdout), self.recorded["defaults"])
+        for name in ("fedavg.h5", "relaysgd.h5", "allreduce.h5"):
+            self.run_ok("run", self.stored / "defaults" / name, "-o", self.folder / name)
+            with h5py.File(self.stored / "defaults" / name) as stored, h5py.File(self.folder / name) as again:
+                for column in ("steps/simulated_seconds", "steps/consensus_distance"):
+                    # Another CPU may round sums of 1024 numbers differently.
+                    numpy.testing.assert_allclose(again[column], stored[column], rtol=1e-12, atol=1e-14)
+
+
 if __name__ == "__main__":
     unittest.main()
