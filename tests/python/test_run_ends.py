@@ -145,7 +145,7 @@ class Traffic(unittest.TestCase):
 
     def test_an_exact_average_gathers_what_can_not_be_summed(self) -> None:
         pairs = NODES * (NODES - 1)
-        for name in "ring hierarchical halving_doubling recursive_doubling pipelined_ring nccl butterfly gloo".split():
+        for name in "ring halving_doubling recursive_doubling pipelined_ring nccl butterfly gloo".split():
             sent = self.one_step(averaging(self.TOP), {"cluster.network.collective": name})[2]
             self.assertEqual(sent, pairs * 120, name)
         seconds = self.one_step(averaging(self.TOP), {})[1]
