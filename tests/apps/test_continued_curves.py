@@ -164,7 +164,8 @@ class ContinuedCurves(program.ProgramTest):
         ends = []
         for seed in (1, 2):  # the straggler of each seed decides when the time is up
             jitter = 'cluster.jitter={kind="lognormal",sigma=1.5}'
-            limits = ("run.epochs=50", "run.stop_when.simulated_time=2 s")
+            rounds = 'algorithm={kind="local_sgd",local_epochs=1}'  # so that the runs stop after whole epochs
+            limits = ("run.epochs=50", "run.stop_when.simulated_time=2 s", rounds)
             first = self.train(f"first-{seed}", f"seed={seed}", jitter, *limits)
             self.train(f"second-{seed}", f"seed={seed}", after=first)
             ends.append(int(column([first], "evaluations/epoch")[-1]))
