@@ -288,6 +288,7 @@ void Engine::check_loaded() const {
   }
   base::require_loaded(counted_before_.empty() || counted_before_.size() == nodes_.size(),
                        "invalid traffic");
+  base::require_loaded(leaving_.empty() || leaving_.size() == nodes_.size(), "invalid traffic");
   for (const Booking& booking : bookings_)
     for (const Booking::Share& share : booking.shares)
       base::require_loaded(share.node >= 0 && share.node < cluster_.nodes, "invalid traffic");
@@ -497,6 +498,7 @@ void Engine::report_ended() {
     if (swarm_ && asynchronous_)
       for (NodeId each = 0; each < cluster_.nodes; ++each) swarm_->end_step(each, step);
     count_bookings();
+    count_departures();
     StepEnd end{step, last_end_.rounds, last_end_.tests, now_, bytes_sent_};
     if (decided_.any && decided_.step == step) end.target = decided_.decision.target;
     pauses = observer_.on_step_end(end) || is_over();

@@ -18,8 +18,9 @@
 // (buckets.h). Every message then pays its sender's work (dispatch.h), the network, and NCCL's
 // costs if that is the cluster's library (sim/cluster/nccl_sends.h).
 //
-// Bytes count as sent once they have crossed their links: when a message has arrived, or an upload
-// to a store or a collective has ended. So the traffic never includes what still waits in a queue.
+// Bytes count as sent once they have left, so the traffic never includes what waits in a sender's
+// queue. A message that has its sender's port to itself counts with its last byte. Any other counts
+// when it has arrived, and an upload to a store or a collective when it has ended.
 //
 // Simulated time does not depend on tensor computations: without a Swarm (`nullptr`), the same
 // events happen at the same times.
@@ -189,7 +190,7 @@ class Engine final : private Driver {
       counted_before_.clear();
       for (const NodeAccount& node : nodes_) counted_before_.push_back(node.sequence);
     }
-    archive.since(17, counted_before_, bookings_);
+    archive.since(17, counted_before_, bookings_, leaving_);
     if (!has_kinds) restore_kinds();
     if constexpr (Archive::kLoading) check_loaded();
   }
@@ -219,6 +220,12 @@ class Engine final : private Driver {
     void persist(Archive& archive) {
       archive(end, shares, replies, is_upload);
     }
+  };
+
+  /// The message that is leaving a node's port, if its size isn't 0.
+  struct Leaving {
+    base::Time end = {};
+    base::Bytes size = {};
   };
 
   struct IntentVisitor;  // visitor that executes one intent of a node
@@ -298,7 +305,11 @@ class Engine final : private Driver {
   base::Time carry_between_clients(const Event& message, base::Time begin);
   void packet_arrived(Event message);
   void message_received(const Event& message);
-  void count_traffic(const Event& message);
+  bool leaves_alone(const Event& message) const;
+  base::Bytes uncounted_size(const Event& message) const;
+  void count_sent(NodeId node, base::Bytes size);
+  void count_arrival(const Event& message);
+  void count_departures();
   void book(Booking booking);
   void count_bookings();
   void deliver(const Event& message);
@@ -347,6 +358,7 @@ class Engine final : private Driver {
   std::uint64_t messages_ = 0;
   std::int64_t bytes_sent_ = 0;
   std::vector<Booking> bookings_;  ///< a heap, with the earliest end first
+  std::vector<Leaving> leaving_;   ///< by node; empty until a message leaves alone
   /// By node, after a checkpoint before format 17: the messages with lower sequence numbers were
   /// counted when they were issued. Otherwise empty.
   std::vector<std::uint32_t> counted_before_;

@@ -147,24 +147,44 @@ void Engine::count_bookings() {
     bytes_sent_ += booking.replies;
     for (const Booking::Share& share : booking.shares) {
       const auto id = static_cast<NodeId>(share.node);
-      at(id).bytes_sent += share.sent;
+      count_sent(id, {share.sent});
       at(id).bytes_received += share.received;
-      bytes_sent_ += share.sent;
       if (booking.is_upload && path_ != nullptr) path_->links().add({id, id, {share.sent}});
     }
   }
 }
 
-inline void Engine::count_traffic(const Event& message) {
+// Whether the message leaves its sender's port without regard to the receiver's (network.h).
+inline bool Engine::leaves_alone(const Event& message) const {
+  return !message.is_matched && cluster_.link.sharing == Sharing::kNic && !has_client_links_;
+}
+
+inline base::Bytes Engine::uncounted_size(const Event& message) const {
   if (!counted_before_.empty() &&
       message.sequence < counted_before_[static_cast<std::size_t>(message.source)]) [[unlikely]]
-    return;
-  const base::Bytes size{copies_of(message) * message.size().count};
-  if (cluster_.fabric.is_store) [[unlikely]]
-    count_bookings();
-  else
-    at(message.source).bytes_sent += size.count;
+    return {};
+  return {copies_of(message) * message.size().count};
+}
+
+inline void Engine::count_sent(NodeId node, base::Bytes size) {
+  at(node).bytes_sent += size.count;
   bytes_sent_ += size.count;
+}
+
+void Engine::count_departures() {
+  for (std::size_t node = 0; node < leaving_.size(); ++node)
+    if (leaving_[node].size.count > 0 && leaving_[node].end <= now_)
+      count_sent(static_cast<NodeId>(node), std::exchange(leaving_[node].size, {}));
+}
+
+inline void Engine::count_arrival(const Event& message) {
+  const base::Bytes size = uncounted_size(message);
+  if (cluster_.fabric.is_store) [[unlikely]] {
+    count_bookings();
+    bytes_sent_ += size.count;
+  } else {
+    count_sent(message.source, size);
+  }
   if (path_ != nullptr && path_->links().any())
     path_->links().add({message.source, message.target, size});
 }
@@ -370,6 +390,13 @@ void Engine::depart(Event message, SendLibrary library, base::Duration lead) {
 
 void Engine::packet_arrived(Event message) {
   if (flows_) return flows_->begin(message);
+  if (leaves_alone(message)) {  // so the sender's previous message has left
+    if (leaving_.empty()) leaving_.resize(nodes_.size());
+    Leaving& slot = leaving_[static_cast<std::size_t>(message.source)];
+    count_sent(message.source, slot.size);
+    slot = {now_ - cluster_.link.latency + network_.transmission(message.size()),
+            uncounted_size(message)};
+  }
   message.time = has_client_links_ ? carry_between_clients(message, now_ - latency_of(message))
                  : message.is_matched
                      ? network_.carry({message.source, message.target}, now_ - latency_of(message),
@@ -386,7 +413,7 @@ void Engine::message_received(const Event& message) {
   receiver.end_traffic(now_);
   if (!is_lost(message)) receiver.bytes_received += message.size().count;
   at(message.source).end_traffic(now_);
-  count_traffic(message);
+  if (!leaves_alone(message)) count_arrival(message);
   if (!message.is_awaited) return deliver(message);
   if (message.kind == EventKind::kBucket) {
     complete(message.target);

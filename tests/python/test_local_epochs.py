@@ -197,9 +197,10 @@ class Keys(unittest.TestCase):
             with self.subTest(message), self.assertRaisesRegex(consim.InputError, message):
                 run(keys)
 
-    def test_a_note_names_an_evaluation_within_a_round(self):
-        self.assertEqual([note for note in run().notes if "round" in note], [])
-        self.assertIn("multiples of local_epochs, 2", " ".join(run({"run.evaluate_every_epochs": 1}).notes))
+    def test_a_run_that_ends_within_a_round_ends_with_the_weighted_mean(self):
+        short, whole = (run({"run": {"epochs": 1}, "algorithm.local_epochs": epochs}) for epochs in (2, 1))
+        self.assertEqual([note for note in short.notes if "within a round" in note], [])
+        torch.testing.assert_close(short.state_dict(), whole.state_dict(), atol=0, rtol=0)
 
     def test_a_loader_that_drops_its_last_batch_needs_the_key(self):
         loaders = [torch.utils.data.DataLoader([*zip(X[one], Y[one])], BATCH, drop_last=True) for one in SHARDS]

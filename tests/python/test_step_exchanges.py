@@ -314,7 +314,7 @@ class Schedules(Case):
             return re.search(r"\((.*) for the nodes", str(raised.exception))[1]
 
         common = {"variables": tuple("abcdefgh"), "mixed": mixed}
-        own = scheduled(lambda self, step: [Exchange()] * (step.done % 5 == 0), **common)
+        own = scheduled(lambda self, step: [Exchange()] * (step.done % 5 == 0 or step.done == step.steps), **common)
         twin = type("Twin", (consim.Rule,), {"period": 5, "exchanges": lambda _, __, due: [Exchange()] * due, **common})
         self.assertEqual(memory_of_nodes(own), memory_of_nodes(twin))
         self.assertNotEqual(memory_of_nodes(own), memory_of_nodes(scheduled(lambda self, step: [], **common)))

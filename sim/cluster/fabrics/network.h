@@ -110,6 +110,14 @@ class Network {
     free = std::max(now, free) + transmission(size);
     return free;
   }
+  /// Returns m/B.
+  base::Duration transmission(base::Bytes size) {
+    if (size != known_size_) {
+      known_size_ = size;
+      known_transmission_ = base::transfer_time(size, link_.bandwidth);
+    }
+    return known_transmission_;
+  }
   /// Prefetches a node's port into the CPU cache.
   void prefetch(base::NodeId node) const {
     __builtin_prefetch(ports_.data() + node);  // harmless without ports: a prefetch cannot fault
@@ -131,14 +139,6 @@ class Network {
             "invalid time of a network port");
     }
   };
-
-  base::Duration transmission(base::Bytes size) {
-    if (size != known_size_) {
-      known_size_ = size;
-      known_transmission_ = base::transfer_time(size, link_.bandwidth);
-    }
-    return known_transmission_;
-  }
 
   LinkModel link_;
   std::vector<Port> ports_;     ///< by node; empty with kNone
