@@ -24,11 +24,6 @@ bool has_stateful_optimizer(const Scenario& scenario) {
 
 }  // namespace
 
-bool separates_clients(const Scenario& scenario) {
-  return clients(scenario) > nodes(scenario.topology) &&
-         scenario.cluster.client_state.owner == sim::PrivateState::Owner::kClient;
-}
-
 AlgorithmConfig with_client_owners(const Scenario& scenario, std::size_t phase) {
   AlgorithmConfig algorithm = algorithm_of(scenario, phase);
   if (!separates_clients(scenario) || std::holds_alternative<sim::FedAvg::Config>(algorithm.rule))

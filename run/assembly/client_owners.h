@@ -18,9 +18,6 @@
 
 namespace consim::run {
 
-/// Returns whether clients are sampled and mustn't inherit each other's state.
-bool separates_clients(const scenarios::Scenario& scenario);
-
 /// Returns the phase's algorithm with the implied members of its sim::RoundConfig.
 scenarios::AlgorithmConfig with_client_owners(const scenarios::Scenario& scenario,
                                               std::size_t phase);

@@ -54,22 +54,6 @@ void check_client_variables(const Scenario& scenario, const Assembly& parts, std
   }
 }
 
-// Returns the steps at which an all-reduce of gradients meets nodes with different optimizers. It
-// would never bring them together, so it starts with new ones.
-std::set<std::int64_t> ddp_restarts(const Assembly& parts) {
-  const sim::Members members(parts.machine.cluster.nodes, parts.machine.cluster.stays);
-  std::set<std::int64_t> steps;
-  for (std::size_t i = 0; i < parts.phases.size(); ++i) {
-    const PhaseParts& phase = parts.phases[i];
-    if (!averages_gradients(phase.algorithm)) continue;
-    if (i > 0 && !averages_gradients(parts.phases[i - 1].algorithm)) steps.insert(phase.start);
-    for (const std::int64_t step : members.changes())
-      if (phase.start <= step && step < parts.end_of(i) && !newcomers(members, step).empty())
-        steps.insert(step);
-  }
-  return steps;
-}
-
 void check_server(const NetworkConfig& network) {
   const auto reject = [](const std::string& what, const std::string& allowed) {
     throw base::InputError(
@@ -84,6 +68,27 @@ void check_server(const NetworkConfig& network) {
   if (network.bucket > base::Bytes{})
     reject("a parameter server replaces the all-reduce, which gradient buckets need",
            "remove this key or cluster.network.bucket");
+}
+
+// A node runs another client in each round, so no client would have the node's own speed.
+void require_equal_nodes(const ClusterConfig& cluster) {
+  const auto check = [&](const char* key, const auto& list, const std::string& instead) {
+    if (std::ranges::count(list, list.front()) < std::ssize(list))
+      throw base::InputError(
+          {.key = key,
+           .what = "differs between nodes, but each round samples other clients for them",
+           .allowed =
+               "expected a single value; for clients that differ, use cluster.client_speeds." +
+               instead});
+  };
+  if (cluster.step_time && !cluster.has_client_steps())
+    check("cluster.step_time", cluster.step_time->nominal, "step_time");
+  if (!cluster.step_time && !cluster.has_client_steps())
+    check("cluster.device", cluster.device, "step_time");
+  if (const auto& port = cluster.network.port)
+    check("cluster.network.port", *port, "download and upload");
+  if (const auto& upload = cluster.network.upload)
+    check("cluster.network.upload", *upload, "upload");
 }
 
 void check_client_speeds(const Scenario& scenario, const PhaseParts& phase) {
@@ -138,6 +143,20 @@ std::int64_t optimizer_rows(const Assembly& parts) {
   return std::ssize(sim::declare_states(variables, parts.optimizer, parts.optimizer_changes));
 }
 
+std::set<std::int64_t> ddp_restarts(const Assembly& parts) {
+  const sim::Members members(parts.machine.cluster.nodes, parts.machine.cluster.stays);
+  std::set<std::int64_t> steps;
+  for (std::size_t i = 0; i < parts.phases.size(); ++i) {
+    const PhaseParts& phase = parts.phases[i];
+    if (!averages_gradients(phase.algorithm)) continue;
+    if (i > 0 && !averages_gradients(parts.phases[i - 1].algorithm)) steps.insert(phase.start);
+    for (const std::int64_t step : members.changes())
+      if (phase.start <= step && step < parts.end_of(i) && !newcomers(members, step).empty())
+        steps.insert(step);
+  }
+  return steps;
+}
+
 sim::ClientStates::Config client_states(const Assembly& parts) {
   sim::ClientStates::Config config;
   std::map<std::int64_t, OptimizerState> states;  // by the first step of each phase
@@ -181,6 +200,7 @@ std::int64_t client_state_bytes(const Scenario& scenario, const Assembly& parts)
 }
 
 void check_federated(const Scenario& scenario, const Assembly& parts) {
+  if (separates_clients(scenario)) require_equal_nodes(scenario.cluster);
   if (scenario.cluster.network.server_bandwidth) check_server(scenario.cluster.network);
   for (const PhaseParts& phase : parts.phases)
     if (scenario.cluster.client_speeds) check_client_speeds(scenario, phase);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,10 @@ bool weights_by_samples(const PhaseParts& phase);
 
 /// Returns the number of variables of the optimizer's state.
 std::int64_t optimizer_rows(const Assembly& parts);
+
+/// Returns the steps at which an all-reduce of gradients meets nodes with different optimizers. It
+/// would never bring them together, so it starts with new ones.
+std::set<std::int64_t> ddp_restarts(const Assembly& parts);
 
 /// Returns which state belongs to clients. The caller sets the function `client`.
 sim::ClientStates::Config client_states(const Assembly& parts);

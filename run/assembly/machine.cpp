@@ -93,7 +93,7 @@ Task network_task(const Scenario& scenario, const NetworkWorkload& workload,
 // Returns the step time of each node, or with client sampling of each client.
 std::vector<base::Duration> slowed_down(std::vector<base::Duration> times,
                                         const Scenario& scenario) {
-  const int n = clients(scenario);
+  const int n = has_slow_clients(scenario) ? clients(scenario) : nodes(scenario.topology);
   times.resize(static_cast<std::size_t>(n), times.front());
   const bool given = std::holds_alternative<sim::SlowNodes>(scenario.cluster.stragglers);
   const std::string key = given ? "cluster.stragglers.slow" : "cluster.stragglers.factor";

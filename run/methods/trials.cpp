@@ -93,7 +93,6 @@ bool has_any(const std::string& note, std::initializer_list<std::string_view> pa
 
 bool is_caused_by_trials(const std::string& note) {
   return has_any(note, {"but not part of this sweep", "timing-only run", "no complete result",
-                        "vary topology.seed", "the butterfly all-reduce was checked",
                         "cluster.network.bucket has no effect", "since no gradient is clipped",
                         "since the run builds no model"});
 }

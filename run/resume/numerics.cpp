@@ -12,6 +12,7 @@
 
 #include "base/errors.h"
 #include "base/joined.h"
+#include "run/assembly/federated.h"
 #include "run/assembly/methods.h"
 #include "run/resume/numerics_text.h"
 #include "sim/algorithms/list.h"
@@ -184,11 +185,49 @@ bool any_phase_follows_closer(const Scenario& scenario, const Assembly& parts) {
   return false;
 }
 
+// Whether a round ends early, or the run is evaluated within one that weights its clients.
+bool has_partial_rounds(const Assembly& parts) {
+  const auto& spans = parts.rounds->config().spans;
+  for (std::size_t i = 0; i < spans.size(); ++i) {
+    const std::int64_t end = i + 1 < spans.size() ? spans[i + 1].start : parts.plan.steps;
+    if ((end - spans[i].start) % spans[i].length != 0) return true;
+  }
+  return std::ranges::any_of(parts.phases, [&](const PhaseParts& phase) {
+    return weights_by_samples(phase) &&
+           parts.plan.evaluate_every % rule_of(phase.algorithm)->period() != 0;
+  });
+}
+
+// Whether an evaluation may use only some of the test samples.
+bool limits_test_samples(const Scenario& scenario) {
+  const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
+  if (workload == nullptr || scenario.run.timing_only) return false;
+  const RunConfig& run = scenario.run;
+  return run.test_samples_evaluated ||
+         (run.evaluate_local_models != sim::LocalModels::kNever && run.local_samples > 0) ||
+         std::holds_alternative<models::TextFile>(workload->dataset) ||
+         std::holds_alternative<models::Multi30k>(workload->dataset);
+}
+
 // Whether version 17 may have changed what the run trains or measures.
-bool has_corrected_training(const Scenario&, const Assembly&) { return false; }
+bool has_corrected_training(const Scenario& scenario, const Assembly& parts) {
+  const auto averages_buffers = [](const PhaseParts& phase) {
+    return round_of(phase.algorithm).averages_buffers();
+  };
+  return has_partial_rounds(parts) || limits_test_samples(scenario) ||
+         scenario.run.stop_when != sim::StopWhen{} || !ddp_restarts(parts).empty() ||
+         (trains_custom_model(scenario, parts) &&
+          std::ranges::any_of(parts.phases, averages_buffers));
+}
 
 // Whether version 17 may have changed the run's simulated times or traffic.
-bool has_corrected_costs(const Scenario&, const Assembly&) { return false; }
+bool has_corrected_costs(const Scenario&, const Assembly& parts) {
+  return averages_gradients(parts.phases.front().algorithm) ||
+         std::ranges::any_of(parts.phases, [](const PhaseParts& phase) {
+           const sim::RuleConfig& rule = phase.algorithm.rule;
+           return sim::is_users_own(rule) || sim::is_asynchronous(sim::rule_of(rule)->mixing());
+         });
+}
 
 bool no_run(const Scenario&, const Assembly&) { return false; }
 
@@ -247,10 +286,11 @@ constexpr std::array kChanges = {
            "overhead applies to each message, matrix products overlap their memory time, and a "
            "model's on_round_end runs between the update and the message",
            has_moved_hooks, has_corrected_clock},
-    Change{17,
-           "a run's last step ends its round, limits on samples take a random subset, stragglers "
-           "select clients, and bytes count when they leave",
-           has_corrected_training, has_corrected_costs},
+    Change{
+        17,
+        "a run's last step ends its round, limits on samples take a random subset, bytes count "
+        "when they leave, sparse averages are gathered, and DDP starts from equal nodes at no cost",
+        has_corrected_training, has_corrected_costs},
 };
 static_assert(kChanges.back().version == base::kNumericsVersion, "each version needs a row");
 

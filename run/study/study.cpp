@@ -92,10 +92,8 @@ base::InputError Study::located(const base::InputError& error) const {
 
 bool Study::has_caused(const std::string& note) const {
   const auto has = [&](const char* part) { return note.find(part) != std::string::npos; };
-  const bool is_ideal = design_.baseline.cluster.network.collective == sim::AllReduce::kFastest;
-  return (answer_ && has("but not part of this sweep")) || has("vary topology.seed") ||
-         has("cluster.network.bucket has no effect") || has("algorithm has no effect, since") ||
-         (is_ideal && has("the butterfly all-reduce was checked"));
+  return (answer_ && has("but not part of this sweep")) ||
+         has("cluster.network.bucket has no effect") || has("algorithm has no effect, since");
 }
 
 void Study::write_sweep() const {

@@ -381,9 +381,14 @@ std::optional<std::int64_t> steps_per_epoch(const Scenario& scenario);
 inline int clients(const Scenario& scenario) {
   return scenario.cluster.clients.value_or(topologies::nodes(scenario.topology));
 }
+/// Returns whether clients are sampled, and mustn't take over each other's state or speed.
+inline bool separates_clients(const Scenario& scenario) {
+  return clients(scenario) > topologies::nodes(scenario.topology) &&
+         scenario.cluster.client_state.owner == sim::PrivateState::Owner::kClient;
+}
 /// Returns whether cluster.stragglers slows down sampled clients instead of nodes.
 inline bool has_slow_clients(const Scenario& scenario) {
-  return clients(scenario) > topologies::nodes(scenario.topology) &&
+  return separates_clients(scenario) &&
          !std::holds_alternative<sim::NoStragglers>(scenario.cluster.stragglers) &&
          !scenario.cluster.has_client_steps();
 }

@@ -19,7 +19,6 @@ class ClusterContradictions : private Inspection {
   using Inspection::Inspection;
 
   void find() const {
-    check_slots();
     check_cluster();
     check_jitter();
     check_stragglers();
@@ -56,7 +55,7 @@ class ClusterContradictions : private Inspection {
       check_profile("cluster.network.link", *cluster.network.link, sim::load_link);
   }
 
-  // Returns what stragglers and attackers select.
+  // Returns what attackers select.
   const char* unit() const { return scenario_.cluster.clients ? "client" : "node"; }
 
   void reject_share(const std::string& key, double fraction, int all, const char* one) const {
@@ -67,15 +66,18 @@ class ClusterContradictions : private Inspection {
 
   void check_stragglers() const {
     if (!sound({"cluster.stragglers", "cluster.clients", "topology"})) return;
+    const bool are_clients = separates_clients(scenario_);
+    const char* const one = are_clients ? "client" : "node";
+    const int all = are_clients ? clients(scenario_) : static_cast<int>(nodes());
+    const int workers = all - static_cast<int>(servers(scenario_).size());
     const auto* some = std::get_if<sim::Slowdown>(&scenario_.cluster.stragglers);
-    if (some != nullptr && std::llround(some->fraction * shard_count()) == 0)
-      reject_share("cluster.stragglers.fraction", some->fraction, shard_count(), unit());
+    if (some != nullptr && std::llround(some->fraction * workers) == 0)
+      reject_share("cluster.stragglers.fraction", some->fraction, workers, one);
     const auto* given = std::get_if<sim::SlowNodes>(&scenario_.cluster.stragglers);
     if (given == nullptr) return;
-    if (const int last = given->slow.rbegin()->first; last >= clients(scenario_))
+    if (const int last = given->slow.rbegin()->first; last >= all)
       add(fmt::format("cluster.stragglers.slow.{}", last),
-          fmt::format("there is no {} {}", unit(), last),
-          fmt::format("expected 0 to {}", clients(scenario_) - 1));
+          fmt::format("there is no {} {}", one, last), fmt::format("expected 0 to {}", all - 1));
     for (const int server : servers(scenario_))
       if (given->slow.contains(server))
         add(fmt::format("cluster.stragglers.slow.{}", server),
@@ -92,26 +94,6 @@ class ClusterContradictions : private Inspection {
     if (late == 0) reject_share("cluster.members.late", random->late, all, "node");
     if (late == std::ssize(stays))
       reject_share("cluster.members.leaving", random->leaving, all, "node");
-  }
-
-  // A node runs another client in each round, so no client would have the node's own speed.
-  void check_slots() const {
-    if (!sound({"cluster.clients", "topology"}) || clients(scenario_) <= nodes()) return;
-    const auto check = [&](const std::string& key, const auto& list, const std::string& instead) {
-      if (sound({key}) && std::ranges::count(list, list.front()) < std::ssize(list))
-        add(key, "differs between nodes, but each round samples other clients for them",
-            "expected a single value; for clients that differ, use cluster.client_speeds." +
-                instead);
-    };
-    const ClusterConfig& cluster = scenario_.cluster;
-    if (cluster.step_time && !cluster.has_client_steps())
-      check("cluster.step_time", cluster.step_time->nominal, "step_time");
-    if (!cluster.step_time && !cluster.has_client_steps())
-      check("cluster.device", cluster.device, "step_time");
-    if (const auto& port = cluster.network.port)
-      check("cluster.network.port", *port, "download and upload");
-    if (const auto& upload = cluster.network.upload)
-      check("cluster.network.upload", *upload, "upload");
   }
 
   void check_outages() const {

@@ -21,9 +21,9 @@ description::Format<PrivateState> PrivateState::format() {
                   "a copy of an earlier model"})
       .add(&PrivateState::owner, owner,
            {.name = "owner",
-            .doc = "with client sampling, the owner of the optimizer's state, the buffers and the "
-                   "attributes, unless their own keys say otherwise; `client`: no client inherits "
-                   "another's; `node`: they stay on the node"});
+            .doc = "with client sampling, the owner of the optimizer's state, the buffers, the "
+                   "attributes and the stragglers' speeds, unless their own keys say otherwise; "
+                   "`client`: no client inherits another's; `node`: they stay on the node"});
   return table(fields);
 }
 
