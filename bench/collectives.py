@@ -56,7 +56,7 @@ def gossip(rows: pandas.DataFrame) -> pandas.DataFrame:
 
     def seconds(row: dict[str, Any], kind: str) -> float:
         servers = {"gpus": row["gpus_per_server"], "ports": row["ports"], "link": row["inner_link"]}
-        network = {"link": row["link"], "servers": servers, "collective": "nccl"}
+        network = {"link": row["link"], "servers": servers}
         return one_step(kind, row["servers"] * row["gpus_per_server"], row["bytes"], network)
 
     send, exact = ([seconds(row, kind) for row in rows.to_dict("records")] for kind in ("dsgd", "allreduce"))

@@ -48,12 +48,11 @@ def host_times(folder: pathlib.Path) -> None:
 def simulated_times() -> None:
     model, x, y = launched.task("resnet20")
     data = x.repeat(4, 1, 1, 1), y.repeat(4)
-    for method, algorithm in {"gossip": {"kind": "dsgd"}, "ddp": {"kind": "allreduce", "average": "gradients"}}.items():
+    for method, algorithm in {"gossip": {"kind": "dsgd"}, "ddp": {"kind": "allreduce"}}.items():
         for cluster in ({"step_time": "10 ms"}, {}):
             scenario = {"topology": {"nodes": 4}, "cluster": cluster}
             keys = {"topology.family": "ring", "algorithm": algorithm, "run.steps": 6}
-            if method == "ddp":
-                keys["cluster.network.collective"] = "gloo"
+            keys["cluster.network.collective"] = "gloo"  # the script's backend
             loss = torch.nn.functional.cross_entropy
             built_in = consim.run(scenario, set=keys, model=model, loss=loss, train=data, test=data)
             script = consim.launch(launched.train, scenario, args=(method, "resnet20", 1))

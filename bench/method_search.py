@@ -41,7 +41,7 @@ CLUSTERS: dict[str, Keys] = {
 
 def methods(nodes: int, periods: list[int]) -> dict[str, Keys]:
     """Returns DDP, local SGD with each period, and four more methods. Built-in ones keep their names."""
-    ddp = {"kind": "allreduce", "average": "gradients"}
+    ddp = {"kind": "allreduce"}
     gossip: Keys = {"algorithm": {"kind": "dsgd", "order": "combine_then_adapt"}}
     gossip["topology"] = {"family": "one_peer_exponential", "nodes": nodes}
 
@@ -66,7 +66,7 @@ def seconds(keys: Keys) -> float:
 
 
 def compare(keys: Keys, folder: pathlib.Path, **options: Any) -> consim.Comparison:
-    return consim.compare(EXAMPLE, set=keys, output_dir=folder, threads=1, progress=False, **options)
+    return consim.compare(EXAMPLE, set={**FASTEST, **keys}, output_dir=folder, threads=1, progress=False, **options)
 
 
 def best_of(answer: consim.Comparison) -> str:

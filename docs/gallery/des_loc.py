@@ -31,7 +31,6 @@ train, test = ((part, (part @ teacher).argmax(1)) for part in x.split(4096))
 model, loss = torch.nn.Linear(20, 10), torch.nn.CrossEntropyLoss()
 scenario = {
     "topology": {"family": "complete", "nodes": 4},
-    "cluster": {"network": {"collective": "nccl"}},
     "workload": {"batch_size": 8},
     "optimizer": {"learning_rate": 0.02},
     "run": {"steps": 288, "evaluate_every_steps": 24, "train_samples_evaluated": 0},

@@ -23,7 +23,6 @@ def loss(logits: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
 
 scenario = {
     "topology": {"family": "complete", "nodes": 4},
-    "cluster": {"network": {"collective": "nccl"}},
     "workload": {"batch_size": 4},
     "optimizer": {"kind": "adamw", "learning_rate": 0.003},
     "run": {"steps": 200, "evaluate_every_steps": 20, "train_samples_evaluated": 0},

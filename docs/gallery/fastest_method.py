@@ -15,7 +15,8 @@ COLORS = {"ddp": "#7d8590", "gossip": "#ee8420", "local-4": "#2f9e68", "local-32
 images = {"dataset": "synthetic_images", "height": 8, "width": 8, "test_samples": 4000}
 scenario = {
     "topology": {"family": "one_peer_exponential", "nodes": 16},
-    "cluster": {"step_time": "100 ms", "message_size": "100 MB"},  # the small model is timed like a ResNet-50
+    # The small model is timed like a ResNet-50.
+    "cluster": {"step_time": "100 ms", "message_size": "100 MB", "network": {"collective": "fastest"}},
     "workload": {**images, "model": {"name": "mlp", "hidden": [32]}, "batch_size": 64},
     "optimizer": {"momentum": 0.9, "learning_rate": {"peak": 0.4, "decay_at": [0.5, 0.75]}},
     "run": {"steps": 160},

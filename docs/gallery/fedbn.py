@@ -19,7 +19,7 @@ scenario = {
     "run": {"steps": 400, "evaluate_every_steps": 40, "evaluate_local_models": "always", "evaluate_clients": "all"},
 }
 task = {"model": model, "loss": nn.CrossEntropyLoss(), "train": train, "local_test": test, "threads": 1}
-methods = {"FedAvg": {"algorithm.average_buffers": True}, "FedBN": {"cluster.client_state.tensors": ["0.*"]}}
+methods = {"FedAvg": {}, "FedBN": {"cluster.client_state.tensors": ["0.*"]}}
 for label, keys in methods.items():
     consim.run(scenario, set=keys, **task).plot("local_test_accuracy_mean", x="step", label=label).legend()
 plt.savefig("fedbn.svg")

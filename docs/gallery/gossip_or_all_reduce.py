@@ -11,7 +11,7 @@ NODES, LATENCIES_MS, STEPS = [16, 32, 64, 128, 256], [0.01, 0.1, 1, 10, 100], 10
 
 def seconds(nodes: int, latency_ms: float, keys: dict[str, object]) -> float:
     """Returns the communication time of one step."""
-    network = {"latency": f"{latency_ms} ms", "bandwidth": "10 Gbit/s", "overhead": "100 us"}
+    network = {"latency": f"{latency_ms} ms", "bandwidth": "10 Gbit/s", "overhead": "100 us", "collective": "fastest"}
     scenario = {
         "topology": {"family": "one_peer_exponential", "nodes": nodes},
         "cluster": {"step_time": "1 s", "message_size": "10 MB", "network": network},
@@ -25,7 +25,7 @@ def grid(keys: dict[str, object]) -> pd.DataFrame:
     return pd.DataFrame({n: {ms: seconds(n, ms, keys) for ms in LATENCIES_MS} for n in NODES})
 
 
-all_reduce = grid({"algorithm.kind": "allreduce", "cluster.network.collective": "fastest"})
+all_reduce = grid({"algorithm.kind": "allreduce"})
 speedup = {rounds: all_reduce / grid({"algorithm.gossip_rounds": rounds}) for rounds in (1, 3)}
 
 figure, panels = plt.subplots(1, 2, sharey=True)

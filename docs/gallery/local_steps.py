@@ -7,8 +7,7 @@ import consim
 
 scenario = {
     "topology": {"family": "complete", "nodes": 4},
-    # The costs of a larger model:
-    "cluster": {"step_time": "100 ms", "message_size": "100 MB", "network": {"collective": "nccl"}},
+    "cluster": {"step_time": "100 ms", "message_size": "100 MB"},  # the costs of a larger model
     "workload": {"dataset": "digits", "model": {"name": "mlp", "hidden": [32]}},
     "algorithm": {"kind": "local_sgd", "exact": True},  # average with an all-reduce
 }

@@ -18,9 +18,8 @@ scenario = {
 algorithms = {"allreduce": "all-reduce", "dsgd": "D-SGD on a ring", "ad_psgd": "AD-PSGD (asynchronous)"}
 step_ms = pd.DataFrame(index=[4, 8, 16, 32, 64, 128], columns=list(algorithms), dtype=float)
 for kind in algorithms:
-    collective = {"cluster.network.collective": "nccl"} if kind == "allreduce" else {}
     for nodes in step_ms.index:
-        result = consim.run(scenario, set={"algorithm.kind": kind, "topology.nodes": nodes, **collective})
+        result = consim.run(scenario, set={"algorithm.kind": kind, "topology.nodes": nodes})
         step_ms.loc[nodes, kind] = 1000 * result.simulated_seconds / STEPS
 
 ax = step_ms.rename(columns=algorithms).plot(marker="o", logx=True)

@@ -19,7 +19,7 @@ SCENARIO: dict[str, Any] = {
     "topology": {"family": "complete", "nodes": 10},
     "workload": {"batch_size": 64},
     "optimizer": {"learning_rate": 0.01, "momentum": 0.9, "weight_decay": 1e-5},
-    "algorithm": {"kind": "fedavg", "local_epochs": EPOCHS, "weights": "samples", "optimizer_state": "fresh"},
+    "algorithm": {"kind": "fedavg", "local_epochs": EPOCHS},
     "run": {
         "evaluate_every_epochs": 10 * EPOCHS,
         "evaluate_local_models": "never",

@@ -16,7 +16,7 @@ NODES, DIMENSION = 32, 10
 METHODS = {
     "d2": ("ring", {}),
     "gradient_tracking": ("ring", {"form": "adapt_then_combine"}),
-    "relaysgd": ("path", {"normalization": "nodes"}),
+    "relaysgd": ("path", {}),
 }
 ROWS = [
     Row(f"{kind},heterogeneity={heterogeneity}", str(steps), {"kind": kind, "zeta2": heterogeneity, "rate": 2 * rate})

@@ -70,13 +70,17 @@ class Measured(unittest.TestCase):
         self.assertIn(f"error was {percent.iloc[-1]:.0f} %", notes(4, collective="nccl", latency="6 ms"))
 
     def test_gossip_against_all_reduce(self):
-        rows = self.bench.gossip(self.bench.read("nccl-sendrecv.csv"))
+        with mock.patch.object(consim, "run", wraps=consim.run) as run:
+            rows = self.bench.gossip(self.bench.read("nccl-sendrecv.csv"))
+        for (scenario,), others in run.call_args_list:  # no key beyond the cluster's description
+            self.assertEqual([*scenario["algorithm"], *scenario["cluster"]["network"], *others], ["kind", "link", "servers"])
         self.assertIn("\n".join(self.bench.gossip_table(rows)), PAGE)
         between = rows[rows.servers > 1]
         for ratio in (between.send / between.sendrecv_seconds, between.simulated / between.measured):
             self.assertLess((ratio - 1).abs().median(), 0.2)
         clear = rows[(rows.measured > 1.2) | (rows.measured < 1 / 1.2)]
-        self.assertGreaterEqual(((clear.measured > 1) == (clear.simulated > 1)).mean(), 0.9)
+        self.assertEqual(len(clear), 15)
+        self.assertGreaterEqual(((clear.measured > 1) == (clear.simulated > 1)).sum(), 14)
 
     def test_gloo(self):
         rows = self.bench.gloo(self.bench.read("gloo.csv"))
