@@ -73,7 +73,8 @@ class Measured(unittest.TestCase):
         with mock.patch.object(consim, "run", wraps=consim.run) as run:
             rows = self.bench.gossip(self.bench.read("nccl-sendrecv.csv"))
         for (scenario,), others in run.call_args_list:  # no key beyond the cluster's description
-            self.assertEqual([*scenario["algorithm"], *scenario["cluster"]["network"], *others], ["kind", "link", "servers"])
+            keys = [*scenario["algorithm"], *scenario["cluster"]["network"], *others]
+            self.assertEqual(keys, ["kind", "link", "servers"])
         self.assertIn("\n".join(self.bench.gossip_table(rows)), PAGE)
         between = rows[rows.servers > 1]
         for ratio in (between.send / between.sendrecv_seconds, between.simulated / between.measured):
