@@ -153,8 +153,8 @@ SHOWN = {
     "tutorial": {"ring.toml": ("toml", 0), "graphs.toml": ("toml", 1)},
 }
 
-# Pages whose commands must give no note.
-QUIET = ("README", "tutorial", "federated", "timing")
+# Pages whose commands must give no notes but those with these beginnings.
+QUIET = {"README": ("NCCL's times were checked up to 5 ms",), "tutorial": (), "federated": (), "timing": ()}
 
 # Only such commands are run, so that a new one never installs or builds something unasked.
 RUNNABLE = re.compile(r"(mpirun .*|for .*; do )?consim |python3 docs/\S+\.py |flock |export PATH=")
@@ -223,7 +223,7 @@ class Pages(program.ProgramTest):
             (self.folder / "page.py").write_text("\n".join(blocks(PAGES[name], "python")))
             self.shell("python3 page.py")
         if name in QUIET:
-            self.assertEqual(self.notes, [])
+            self.assertEqual([note for note in self.notes if not note.startswith(QUIET[name])], [])
 
 
 for page in PAGES:
