@@ -44,6 +44,7 @@ double fraction_in(const std::string& option, const std::string& text) {
 
 run::StudyOptions question_of(const StudyCommandOptions& options) {
   run::StudyOptions question = options.question;
+  question.keeps_outdated = options.work.keep_outdated;
   if (!options.fractions.empty()) question.fractions.clear();
   for (const std::string& text : options.fractions)
     question.fractions.push_back(fraction_in("--fractions", text));

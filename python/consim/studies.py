@@ -152,6 +152,7 @@ def study(
     options = _engine.StudyOptions()
     options.has_local_tests = given["local_test"] is not None
     options.has_own_optimizer = given["optimizer"] is not None
+    options.keeps_outdated = bool(given["keep_outdated"])
     if ddp_learning_rate is not None and callable(given["optimizer"]):
         require_rate(given["optimizer"], "ddp_learning_rate is given")
     if phases is not None and not (phases := listed(phases)):

@@ -46,6 +46,7 @@ void bind_study_options(nb::module_& module) {
       .def_rw("metric", &StudyOptions::metric)
       .def_rw("has_local_tests", &StudyOptions::has_local_tests)
       .def_rw("has_own_optimizer", &StudyOptions::has_own_optimizer)
+      .def_rw("keeps_outdated", &StudyOptions::keeps_outdated)
       .def_rw("ddp_learning_rate", &StudyOptions::ddp_learning_rate)
       .def_rw("goal", &StudyOptions::goal)
       .def_rw("tolerance", &StudyOptions::tolerance);

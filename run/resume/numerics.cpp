@@ -222,11 +222,16 @@ bool has_corrected_training(const Scenario& scenario, const Assembly& parts) {
 
 // Whether version 17 may have changed the run's simulated times or traffic.
 bool has_corrected_costs(const Scenario&, const Assembly& parts) {
+  const auto is_corrected = [](const PhaseParts& phase) {
+    sim::Variables variables;
+    const auto rule = sim::make_rule(phase.algorithm.rule, variables);
+    const auto is_delayed = [](const sim::Exchange& one) { return one.delay > 0; };
+    return sim::is_asynchronous(rule->mixing()) ||
+           std::ranges::any_of(all_exchanges(*rule), is_delayed) ||
+           (variables.gathered().size() > 0 && may_all_reduce(phase));
+  };
   return averages_gradients(parts.phases.front().algorithm) ||
-         std::ranges::any_of(parts.phases, [](const PhaseParts& phase) {
-           const sim::RuleConfig& rule = phase.algorithm.rule;
-           return sim::is_users_own(rule) || sim::is_asynchronous(sim::rule_of(rule)->mixing());
-         });
+         parts.machine.cluster.fabric.is_store || std::ranges::any_of(parts.phases, is_corrected);
 }
 
 bool no_run(const Scenario&, const Assembly&) { return false; }

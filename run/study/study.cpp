@@ -11,6 +11,7 @@
 #include "base/printable.h"
 #include "run/batch/shared_folder.h"
 #include "run/compare/answer_files.h"
+#include "run/inputs/stored_run.h"
 #include "run/study/presentation.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/loading/stored.h"
@@ -45,6 +46,15 @@ void avoid_former_ddp(StudyDesign& design, const fs::path& folder) {
   });
 }
 
+// Returns the subject with the defaults that the study in this folder began with.
+StudySubject as_begun(StudySubject subject, const fs::path& folder) {
+  const fs::path first = folder / fmt::format("all-reduce,seed={}.h5", subject.scenario.seed);
+  if (!fs::exists(first)) return subject;
+  const std::int64_t version = results::read_summary(first).attributes.program_numerics;
+  subject.scenario = as_resumed(with_former_defaults(subject.scenario, version), {first});
+  return subject;
+}
+
 StudyDesign design_for(const StudySubject& subject, const StudyOptions& options) {
   try {
     return design_study(subject, options);
@@ -60,7 +70,9 @@ StudyDesign design_for(const StudySubject& subject, const StudyOptions& options)
 }  // namespace
 
 Study::Study(const StudySubject& subject, const StudyOptions& options, fs::path folder)
-    : file_(subject.file), folder_(std::move(folder)), design_(design_for(subject, options)) {
+    : file_(subject.file),
+      folder_(std::move(folder)),
+      design_(design_for(options.keeps_outdated ? as_begun(subject, folder_) : subject, options)) {
   for (const char* name : {kSweepFile, kBaseFile, kRecommendedFile}) {
     require_own(folder_ / name, kMark, "a study");
     if (std::error_code absent; fs::equivalent(folder_ / name, file_, absent))

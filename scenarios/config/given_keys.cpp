@@ -8,8 +8,10 @@ GivenKeys GivenKeys::in(const description::Value& document) {
   return found;
 }
 
-// Returns whether `key` is overridden.
+// Returns whether `key` is overridden. A key that leaves its value to consim doesn't count.
 bool GivenKeys::collect(const description::Value& value, const std::string& key) {
+  const auto* word = value.get<std::string>();
+  if (word != nullptr && *word == (key.ends_with("topology.seed") ? "run" : "auto")) return false;
   bool is_overridden = value.place.source > 0;
   if (const auto* table = value.get<description::Table>())
     for (const description::Entry& entry : table->entries)

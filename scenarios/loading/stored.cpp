@@ -139,17 +139,30 @@ bool lacks_keys(std::string_view text, Scenario stored) {
   return lacks;
 }
 
+Scenario with_former_defaults(Scenario scenario, std::int64_t numerics_version) {
+  if (numerics_version <= kFormerNumerics)
+    set_former_defaults(scenario,
+                        [&](const std::string& key) { return !scenario.given.contains(key); });
+  return scenario;
+}
+
 // A user who removes a key that a run of this version was given has changed the experiment.
 Scenario with_former_defaults(const Scenario& scenario, const Scenario& stored,
                               std::int64_t numerics_version) {
   if (numerics_version > kFormerNumerics) return scenario;
-  Scenario former = scenario, resumed = scenario;
-  set_former_defaults(former,
-                      [&](const std::string& key) { return !scenario.given.contains(key); });
-  const std::vector<Difference> others = differences(stored, former);
+  Scenario resumed = scenario;
+  const std::vector<Difference> others =
+      differences(stored, with_former_defaults(scenario, numerics_version));
   set_former_defaults(resumed, [&](const std::string& key) {
     return !scenario.given.contains(key) && std::ranges::count(others, key, &Difference::key) == 0;
   });
+  // Studies and comparisons had defaults of their own.
+  if (!scenario.given.contains("cluster.network.collective") &&
+      stored.cluster.network.collective == sim::AllReduce::kFastest)
+    resumed.cluster.network.collective = sim::AllReduce::kFastest;
+  if (!scenario.given.contains("optimizer.clip_after_average") &&
+      stored.optimizer.clip_after_average == true)
+    resumed.optimizer.clip_after_average = true;
   return resumed;
 }
 

@@ -32,6 +32,8 @@ Scenario stored_scenario(std::string_view text, const std::string& file,
 /// Returns whether the text of `stored` lacks a key whose default has changed since.
 bool lacks_keys(std::string_view text, Scenario stored);
 
+/// Returns `scenario` with the defaults of this numerics version for the keys that it doesn't give.
+Scenario with_former_defaults(Scenario scenario, std::int64_t numerics_version);
 /// Returns `scenario` with the stored value of each key that it doesn't give, if that value was the
 /// default of the build that began the stored run. That build had this numerics version.
 Scenario with_former_defaults(const Scenario& scenario, const Scenario& stored,

@@ -151,6 +151,7 @@ class Release2a4a539e(unittest.TestCase):
     @current
     def test_its_program_resumes_the_paused_runs_and_extends_the_study(self):
         enter_archive(self, "2a4a539e")
+        keep_outdated("study")
         finished = {path: path.read_bytes() for path in pathlib.Path("study").glob("*.h5")}
         stored_arms = json.loads(pathlib.Path("study/study.json").read_text())["arms"]
         paused = {}
