@@ -173,14 +173,14 @@ def study(
     warn = sweeps.Warner(planned.has_caused)
     for note in planned.notes:
         warn(note)
-    stages: list[sweeps.Sweep] = []
+    stages: dict[str, sweeps.Sweep] = {}  # the last sweep of each folder
     while not stages or planned.advance():
         source: dict[str, Any] = {"file": planned.sweep_file, "text": planned.sweep_text, "base_text": planned.base_text}
         source["is_retimed"] = True
         stage = {**given, "output_dir": planned.folder, "set": None, "params": None}  # the base has these keys
         with signals.deferred():
-            stages.append(sweeps.execute(stage, source, warn, planned))
-    return Study(planned, folder, stages[0])
+            stages[planned.folder] = sweeps.execute(stage, source, warn, planned)
+    return Study(planned, folder, next(iter(stages.values())))
 
 
 def _sweep_arguments(

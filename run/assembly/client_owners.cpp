@@ -29,6 +29,7 @@ AlgorithmConfig with_client_owners(const Scenario& scenario, std::size_t phase) 
   if (!separates_clients(scenario) || std::holds_alternative<sim::FedAvg::Config>(algorithm.rule))
     return algorithm;
   sim::RoundConfig& round = algorithm.round;
+  round.implied_server = true;
   if (has_stateful_optimizer(scenario) && !averages_gradients(algorithm))
     round.implied_optimizer_state =
         has_whole_rounds(algorithm) ? sim::OptimizerState::kClient : sim::OptimizerState::kFresh;

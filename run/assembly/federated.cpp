@@ -7,6 +7,7 @@
 #include <set>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "run/assembly/membership.h"
 #include "sim/algorithms/list.h"
 #include "sim/learning/learner/custom_optimizer.h"
@@ -52,6 +53,26 @@ void check_client_variables(const Scenario& scenario, const Assembly& parts, std
       reject(state + " and a delayed average",
              "use an average without delay, since the two can't be combined");
   }
+}
+
+// Throws InputError if variables that differ between clients would stay on the node.
+void require_no_inherited_variables(const std::string& table, const AlgorithmConfig& algorithm) {
+  sim::Variables all;
+  const auto rule = make_rule(algorithm, all);
+  sim::VariableSet left =
+      rule->variables().without(all.of_clients() | all.of_nodes() | rule->common_variables());
+  for (const sim::Exchange& one : all_exchanges(*rule))
+    if (one.exact) left = left.without(one.variables);
+  std::vector<std::string> names;
+  left.for_each([&](sim::Variable one) { names.push_back(all.name(one)); });
+  if (names.empty()) return;
+  throw base::InputError(
+      {.key = table,
+       .what = fmt::format("a sampled client would inherit the variables {} from another client",
+                           base::joined(names, ", ")),
+       .allowed = sim::is_users_own(algorithm.rule)
+                      ? "declare each as a \"client\" or a \"node\" variable"
+                      : "if that is intended, set cluster.client_state.owner = \"node\""});
 }
 
 void check_server(const NetworkConfig& network) {
@@ -206,6 +227,9 @@ void check_federated(const Scenario& scenario, const Assembly& parts) {
     if (scenario.cluster.client_speeds) check_client_speeds(scenario, phase);
   for (std::size_t i = 0; parts.clients_take_turns && i < parts.phases.size(); ++i)
     check_client_variables(scenario, parts, i);
+  if (separates_clients(scenario) && !scenario.run.timing_only)
+    for (std::size_t i = 0; i < parts.phases.size(); ++i)
+      require_no_inherited_variables(algorithm_key(scenario, i), parts.phases[i].algorithm);
   if (!parts.machine.learner || !parts.machine.learner->layout().has_round_hooks) return;
   for (std::size_t i = 0; i < parts.phases.size(); ++i)
     if (sim::is_asynchronous(rule_of(parts.phases[i].algorithm)->mixing()))

@@ -37,8 +37,7 @@ std::int64_t client_state_bytes(const scenarios::Scenario& scenario, const Assem
 /// Throws InputError if the run can't honor one of the options.
 void check_federated(const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// Returns notes on keys without an effect, and on a rule's variables that pass
-/// from one client to the next.
+/// Returns notes on keys without an effect, and on rounds that a client may miss.
 std::vector<std::string> federated_notes(const scenarios::Scenario& scenario,
                                          const Assembly& parts);
 

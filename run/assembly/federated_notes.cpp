@@ -1,5 +1,4 @@
-// The notes on a round's keys, on state that passes from one client to the next, and on the speeds
-// of clients (federated.h).
+// The notes on a round's keys, and on the speeds of clients (federated.h).
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -35,7 +34,7 @@ class RoundNotes {
         table_(algorithm_key(scenario, index) + ".") {}
 
   std::vector<std::string> of_training() const {
-    return {period(), weights(), optimizer(), buffers(), variables(), missed_rounds()};
+    return {period(), weights(), optimizer(), buffers(), missed_rounds()};
   }
   std::vector<std::string> of_timing() const {
     const auto untrained = [&](const char* key, bool is_set) {
@@ -112,26 +111,6 @@ class RoundNotes {
     return idle("average_buffers",
                 has_private ? "all buffers are private"
                             : "the model has no buffers besides its attributes and frozen parts");
-  }
-
-  // Names the rule's variables that differ between clients, but stay on the node.
-  std::string variables() const {
-    if (!parts_.clients_take_turns) return "";
-    sim::Variables all;
-    const auto rule = make_rule(algorithm_, all);
-    sim::VariableSet left =
-        rule->variables().without(all.of_clients() | all.of_nodes() | rule->common_variables());
-    for (const sim::Exchange& one : all_exchanges(*rule))
-      if (one.exact) left = left.without(one.variables);
-    std::vector<std::string> names;
-    left.for_each([&](sim::Variable one) { names.push_back(all.name(one)); });
-    if (names.empty()) return "";
-    const bool is_custom = sim::is_users_own(algorithm_.rule);
-    return fmt::format(
-        "cluster.clients: a sampled client inherits the {}'s variables {} from another client{}",
-        is_custom ? "rule" : "algorithm", base::joined(names, ", "),
-        is_custom ? "; declare each as a \"client\" or a \"node\" variable"
-                  : ", since they stay on the node");
   }
 
   std::string missed_rounds() const {

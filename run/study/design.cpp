@@ -255,15 +255,6 @@ void check_ddp_learning_rate(const Scenario& scenario, const StudyOptions& optio
                      "give these phases a learning_rate_factor instead");
 }
 
-// The size of a neural network is known only once it is built.
-bool may_have_buckets(const Scenario& scenario) {
-  const scenarios::NetworkConfig& network = scenario.cluster.network;
-  if (network.bucket || network.server_bandwidth) return network.bucket > base::Bytes{};
-  if (const auto size = scenario.cluster.message_size) return *size > sim::kDdpBucket;
-  const auto* quadratic = std::get_if<models::QuadraticConfig>(&scenario.workload);
-  return quadratic == nullptr || base::Bytes{8 * quadratic->dimension} > sim::kDdpBucket;
-}
-
 std::vector<std::string> ddp_differences(const StudyDesign& design) {
   const scenarios::OptimizerConfig& optimizer = design.baseline.optimizer;
   std::vector<std::string> causes;
@@ -301,6 +292,15 @@ bool StudyDesign::has_ddp_phases() const {
   return baseline.optimizer.clip_norm == 0 && !options.ddp_learning_rate;
 }
 
+bool add_ddp_arm(StudyDesign& design, base::Bytes message) {
+  const scenarios::NetworkConfig& network = design.baseline.cluster.network;
+  const bool has_buckets = network.bucket ? network.bucket->count > 0
+                                          : !network.server_bandwidth && message > sim::kDdpBucket;
+  if (!design.ddp_arm.empty() || (design.ddp_differences.empty() && !has_buckets)) return false;
+  design.ddp_arm = "all-reduce-gradients";
+  return true;
+}
+
 StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
   const Scenario& scenario = subject.scenario;
   require_whole_training(scenario);
@@ -327,8 +327,7 @@ StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
   baseline.run.rounds = baseline.run.evaluate_every_rounds = std::nullopt;  // their steps remain
   select_phases(scenario, design);
   design.ddp_differences = ddp_differences(design);
-  if (!design.ddp_differences.empty() || may_have_buckets(baseline))
-    design.ddp_arm = "all-reduce-gradients";
+  add_ddp_arm(design, baseline.cluster.message_size.value_or(base::Bytes{}));
   check_arms(design);
   add_notes(subject, design);
   return design;

@@ -85,6 +85,9 @@ struct StudyDesign {
 /// Throws InputError for invalid options, and with the cause if the consensus distance of the
 /// scenario can't be varied.
 StudyDesign design_study(const StudySubject& subject, StudyOptions options);
+/// Gives DDP its own arm if it differs from the baseline, in its training or through the buckets of
+/// a model of this size. Returns whether the arm is new.
+bool add_ddp_arm(StudyDesign& design, base::Bytes message);
 
 /// Returns the sweep of the study. Its points are the baseline and then each phase's arms, from the
 /// loosest to the tightest, and last any all-reduce-gradients. The seed varies fastest. `base`

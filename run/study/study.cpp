@@ -46,9 +46,20 @@ void avoid_former_ddp(StudyDesign& design, const fs::path& folder) {
   });
 }
 
+fs::path first_result(const fs::path& folder, const scenarios::Scenario& scenario) {
+  return folder / fmt::format("all-reduce,seed={}.h5", scenario.seed);
+}
+
+// A model's size is known once a run has built it. Until then, it counts as 0.
+base::Bytes recorded_size(const fs::path& result) try {
+  return {results::read_result(result, results::Contents::kWithoutEvents).work.message_bytes};
+} catch (const base::InputError&) {
+  return {};  // the sweep reports an unreadable file
+}
+
 // Returns the subject with the defaults that the study in this folder began with.
 StudySubject as_begun(StudySubject subject, const fs::path& folder) {
-  const fs::path first = folder / fmt::format("all-reduce,seed={}.h5", subject.scenario.seed);
+  const fs::path first = first_result(folder, subject.scenario);
   if (!fs::exists(first)) return subject;
   const std::int64_t version = results::read_summary(first).attributes.program_numerics;
   subject.scenario = as_resumed(with_former_defaults(subject.scenario, version), {first});
@@ -81,6 +92,7 @@ Study::Study(const StudySubject& subject, const StudyOptions& options, fs::path 
   require_own(folder_ / kConfirmationFolder / kSweepFile, kMark, "a study");
   require_own(folder_ / kAnswerFile, kAnswerMark, "a study");
   require_own(folder_ / kFigureFile, kFigureMark, "a study");
+  add_ddp_arm(design_, recorded_size(first_result(folder_, design_.baseline)));
   avoid_former_ddp(design_, folder_);
   sweep_.file = folder_ / kSweepFile;
   sweep_.directory = folder_;
@@ -119,6 +131,10 @@ void Study::write_sweep() const {
 }
 
 bool Study::advance() {
+  if (!answer_ && add_ddp_arm(design_, recorded_size(first_result(folder_, design_.baseline)))) {
+    sweep_.text = std::string(kMark) + sweep_text(design_, kBaseFile);
+    return true;
+  }
   std::vector<fs::path> results;
   for (const scenarios::SweepPoint& point : scenarios::load_sweep(sweep_))
     results.emplace_back(*point.scenario.output.path);

@@ -30,10 +30,10 @@ class InRounds final : public Rule {
         period_(round.period.value_or(rule_->period())),
         buffers_(round.averages_buffers() ? VariableSet(variables.declare_buffers())
                                           : VariableSet()),
-        has_server_(round.is_set() && suits_server(*rule_)) {
+        has_server_(suits_server(*rule_)) {
     const auto has_model = [](const Exchange& one) { return one.variables.has(kModel); };
     adds_opening_ =
-        has_server_ && rule_->variables().size() == 0 &&
+        round.is_set() && has_server_ && rule_->variables().size() == 0 &&
         std::ranges::any_of(rule_->exchanges({.periodic = true}), has_model) &&
         std::ranges::none_of(rule_->exchanges({true, period_ == 1}), is_opening_average);
   }
@@ -148,7 +148,7 @@ std::optional<RoundRefusal> refused_round(const Rule& rule, const RoundConfig& r
 
 std::unique_ptr<const Rule> in_rounds(std::unique_ptr<const Rule> rule, const RoundConfig& round,
                                       Variables& variables) {
-  if (!round.is_set() && !round.averages_buffers()) return rule;
+  if (!round.is_set() && !round.implied_server) return rule;
   return std::make_unique<InRounds>(std::move(rule), round, variables);
 }
 

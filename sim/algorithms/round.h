@@ -9,10 +9,11 @@
 //
 // With `average_buffers`, the model's buffers travel with the round's last exchange.
 //
-// If any of this is set for a rule that has only exact averages, its rounds are those of a server,
-// as in FedAvg: an average also delivers the model to the next clients. A rule that averages x and
-// has no variables also gets FedAvg's average before the first round, and so equals it bitwise, in
-// its time and traffic too. Other rules don't, since they may keep their models apart on purpose.
+// If any of this is set for a rule that has only exact averages, or if clients are sampled, its
+// rounds are those of a server, as in FedAvg: an average also delivers the model to the next
+// clients. With a key, a rule that averages x and has no variables also gets FedAvg's average
+// before the first round, and so equals it bitwise, in its time and traffic too. Other rules don't,
+// since they may keep their models apart on purpose.
 //
 //   const RoundConfig round{.period = 20, .average_buffers = true};
 //   if (!refused_round(*rule, round)) rule = in_rounds(std::move(rule), round, variables);
@@ -41,7 +42,8 @@ struct RoundConfig {
   ClientWeights weights = ClientWeights::kUniform;
   std::optional<OptimizerState> optimizer_state = {};
   std::optional<bool> average_buffers = {};
-  /// What the run chooses for the two keys above if they are "auto" (run/assembly/client_owners.h).
+  /// What the run chooses for sampled clients if no key does (run/assembly/client_owners.h).
+  bool implied_server = false;
   OptimizerState implied_optimizer_state = OptimizerState::kNode;
   bool implied_buffers = false;
   bool operator==(const RoundConfig&) const = default;

@@ -125,7 +125,7 @@ class Documentation(unittest.TestCase):
 
     def test_the_guide_to_studies_runs(self):
         answer = run_examples(DOCS / "consensus-study.md", {})["answer"]
-        self.assertEqual((len(answer.arms), answer.baseline_problems), (6, []))
+        self.assertEqual((len(answer.arms), answer.baseline_problems), (5, []))
 
     def test_the_tutorial_on_comparisons_takes_twelve_lines(self):
         blocks = re.findall(r"(?ms)^```python\n(.*?)^```$", (DOCS / "tutorial-compare.md").read_text(encoding="utf-8"))

@@ -249,7 +249,7 @@ Cluster cluster(std::int64_t step_us) {
   return {.nodes = 5,
           .step_time = {Duration{step_us * 1000}},
           .link = {.latency = Duration{1000}, .bandwidth = {1e9}},
-          .bucket = {1'000'000}};
+          .bucket = base::Bytes{1'000'000}};
 }
 
 // One bucket after another, as it would be done: each waits for its part of the gradient and for
@@ -270,7 +270,7 @@ BOOST_DATA_TEST_CASE(buckets_hide_behind_the_backward_pass,
                      step_us, buckets) {
   const Cluster nodes = cluster(step_us);
   const Bytes size{buckets * 1'000'000};
-  const Duration each = all_reduce_cost(nodes, AllReduce::kRing, nodes.bucket).duration;
+  const Duration each = all_reduce_cost(nodes, AllReduce::kRing, *nodes.bucket).duration;
   const CollectiveCost cost = gradient_cost(nodes, AllReduce::kRing, size);
   const std::int64_t expected = by_hand(buckets, each, nodes.step_time[0] * 2 / 3);
   BOOST_TEST(std::abs(cost.duration.count() - expected) <= 1);  // both round once
