@@ -66,10 +66,9 @@ record::EarlyEnd EarlyEnds::foresee() const {
 std::int64_t EarlyEnds::earliest_end(std::int64_t done, bool is_measured) const {
   if (engine_.is_asynchronous())
     return is_measured ? done : done + (parts_.plan.measures_all_steps ? 1 : 2);
-  const auto is_delayed = [](const sim::Exchange& one) { return one.delay > 0; };
   if (is_measured && parts_.rounds->at(done - 1).end == done &&
       std::ranges::none_of(all_exchanges(*rule_of(parts_.phase_at(done - 1).algorithm)),
-                           is_delayed))
+                           &sim::Exchange::delay))
     return done;
   return with_whole_round(first_free_end());
 }

@@ -409,6 +409,8 @@ def prepared(
             task = task_of(work)
             if identity.began_before(17, options):  # it keeps the batch size with which it began
                 task = dataclasses.replace(task, loaders=given_data.Loaders())
+            elif marker is not None:  # the sweep's plan has settled the batch size
+                task.loaders.is_overruled = True
             runners.add(runner := training.Runner(task, work.options))
         elif rule is not None and "torch" in sys.modules:  # for `Outbox.call`
             kept.enter_context(torch_state.state.kept())

@@ -12,9 +12,8 @@ namespace {
 
 // State moves to a client's next node only when all nodes have ended their rounds.
 bool has_whole_rounds(const AlgorithmConfig& algorithm) {
-  const auto is_delayed = [](const sim::Exchange& one) { return one.delay > 0; };
   return algorithm.quorum == 1 &&
-         std::ranges::none_of(all_exchanges(*rule_of(algorithm)), is_delayed);
+         std::ranges::none_of(all_exchanges(*rule_of(algorithm)), &sim::Exchange::delay);
 }
 
 bool has_stateful_optimizer(const Scenario& scenario) {

@@ -7,7 +7,7 @@
 //   attributes   follow their client               an error if training changes any
 //
 // The optimizer of an all-reduce of gradients is the same on all nodes, so it stays there. These
-// choices depend on the scenario alone, so that a run without a model takes the same time.
+// choices depend on the scenario alone, so that a stored run can be timed again without its model.
 //
 //   round_of(with_client_owners(scenario, 0)).optimizer();     // OptimizerState::kClient
 #pragma once

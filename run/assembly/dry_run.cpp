@@ -129,8 +129,9 @@ Retimed run_watched(const Assembly& parts, const sim::Cluster& cluster,
                     const std::vector<std::int64_t>& variable_bytes, std::int64_t steps) {
   sim::Variables variables;
   const std::unique_ptr<sim::Algorithm> algorithm = make_algorithm(parts, variables);
-  sim::MessageSizes sizes{.early = variables.early(), .gathered = variables.gathered()};
-  if (variable_bytes.empty()) sizes.compressed = message_sizes(parts, variables).compressed;
+  sim::MessageSizes sizes = message_sizes(parts, variables);
+  sizes.conditional = {};  // without training, every message is sent
+  if (!variable_bytes.empty()) sizes.compressed.clear();
   for (std::size_t i = 0; i < variable_bytes.size() && i < variables.size(); ++i)
     sizes.compressed.push_back({static_cast<sim::Variable>(i), {variable_bytes[i]}});
   return WatchedAlgorithm(*algorithm, cluster, parts).run(sizes, steps);

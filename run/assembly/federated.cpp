@@ -134,8 +134,8 @@ void check_client_speeds(const Scenario& scenario, const PhaseParts& phase) {
     reject("with a server, it can't be combined with cluster.network.loss",
            "remove the loss, and lower the clients' bandwidths instead");
   const auto rule = rule_of(phase.algorithm);
-  const auto is_delayed = [](const sim::Exchange& one) { return one.delay > 0; };
-  if (sim::is_asynchronous(rule->mixing()) || std::ranges::any_of(all_exchanges(*rule), is_delayed))
+  if (sim::is_asynchronous(rule->mixing()) ||
+      std::ranges::any_of(all_exchanges(*rule), &sim::Exchange::delay))
     reject("with a server, clients wait for each average, but the algorithm trains meanwhile",
            "expected synchronous averages without a delay, or no server");
 }

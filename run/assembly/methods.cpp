@@ -55,8 +55,6 @@ void require_layers(const std::string& key, const std::optional<std::vector<std:
 
 }  // namespace
 
-bool is_gradient_all_reduce(const PhaseParts& phase) { return averages_gradients(phase.algorithm); }
-
 bool has_auto_z(const Scenario& scenario) {
   const auto* alie = std::get_if<sim::ALittle>(&scenario.cluster.attackers);
   return alie != nullptr && alie->deviations == sim::ALittle::kAuto;
@@ -81,7 +79,7 @@ void require_valid_methods(const Scenario& scenario, const Assembly& parts) {
                               byzantine_count(scenario), clients(scenario)),
                   "expected a number, or at least 3 nodes of which at most half are Byzantine");
   if (scenario.optimizer.clip_after_average == true &&
-      !std::ranges::all_of(parts.phases, is_gradient_all_reduce))
+      !std::ranges::all_of(parts.phases, averages_gradients, &PhaseParts::algorithm))
     reject_method("optimizer.clip_after_average",
                   "is set, but the algorithm doesn't average gradients",
                   "expected \"auto\", or an \"allreduce\" of gradients in all phases");

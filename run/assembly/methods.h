@@ -13,9 +13,6 @@ namespace consim::run {
 /// `group_all_reduce` can't apply to this run.
 void require_valid_methods(const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// Returns whether the phase averages gradients with an all-reduce.
-bool is_gradient_all_reduce(const PhaseParts& phase);
-
 /// Returns the number of Byzantine nodes, or clients if they are sampled.
 int byzantine_count(const scenarios::Scenario& scenario);
 /// Returns whether the Byzantine nodes use the honest nodes' values.

@@ -182,9 +182,8 @@ class BranchWriter {
 
   const scenarios::Scenario& scenario_;
   const Assembly& parts_;
-  Config config_;
-  std::vector<std::int64_t> starts_;  ///< next_start() for each of config_.phases  ///< `phases`
-                                      ///< holds the pending phases, ascending
+  Config config_;                     ///< `phases` holds the pending phases, ascending
+  std::vector<std::int64_t> starts_;  ///< next_start() for each of them
   BranchRows rows_;
   Programs programs_;
   std::optional<record::NewCheckpoint> kept_;  ///< latest candidate for the next phase

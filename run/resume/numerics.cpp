@@ -185,17 +185,14 @@ bool any_phase_follows_closer(const Scenario& scenario, const Assembly& parts) {
   return false;
 }
 
-// Whether a round ends early, or the run is evaluated within one that weights its clients.
+// Whether a round ends early.
 bool has_partial_rounds(const Assembly& parts) {
   const auto& spans = parts.rounds->config().spans;
   for (std::size_t i = 0; i < spans.size(); ++i) {
     const std::int64_t end = i + 1 < spans.size() ? spans[i + 1].start : parts.plan.steps;
     if ((end - spans[i].start) % spans[i].length != 0) return true;
   }
-  return std::ranges::any_of(parts.phases, [&](const PhaseParts& phase) {
-    return weights_by_samples(phase) &&
-           parts.plan.evaluate_every % rule_of(phase.algorithm)->period() != 0;
-  });
+  return false;
 }
 
 // Whether an evaluation may use only some of the test samples.
@@ -225,9 +222,8 @@ bool has_corrected_costs(const Scenario&, const Assembly& parts) {
   const auto is_corrected = [](const PhaseParts& phase) {
     sim::Variables variables;
     const auto rule = sim::make_rule(phase.algorithm.rule, variables);
-    const auto is_delayed = [](const sim::Exchange& one) { return one.delay > 0; };
     return sim::is_asynchronous(rule->mixing()) ||
-           std::ranges::any_of(all_exchanges(*rule), is_delayed) ||
+           std::ranges::any_of(all_exchanges(*rule), &sim::Exchange::delay) ||
            (variables.gathered().size() > 0 && may_all_reduce(phase));
   };
   return averages_gradients(parts.phases.front().algorithm) ||

@@ -264,7 +264,11 @@ Scenario as_single_run(Scenario scenario) {
 }
 
 bool needs_learner(const Scenario& scenario) {
+  bool sends_buffers = separates_clients(scenario);
+  for (std::size_t i = 0; i < phases_run(scenario); ++i)
+    sends_buffers |= round_of(algorithm_of(scenario, i)).averages_buffers();
   return !scenario.run.timing_only ||
+         (sends_buffers && std::holds_alternative<NetworkWorkload>(scenario.workload)) ||
          !(scenario.cluster.step_time || scenario.cluster.has_client_steps()) ||
          !scenario.cluster.message_size || !steps_per_epoch(scenario) ||
          !scenario.cluster.client_state.tensors.empty();

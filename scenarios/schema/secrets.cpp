@@ -27,24 +27,37 @@ constexpr std::string_view kTokensOfModels =
     "first last next target per max min num n ";
 constexpr std::string_view kSecretKeys =
     " api access secret private auth license account app service subscription master encryption "
-    "signing ssh hub hf wandb comet neptune openai anthropic aws ";
+    "signing ssh hub hf wandb comet neptune openai anthropic gemini google azure aws ";
+constexpr std::string_view kPlacesOfSecrets = " file path dir env name ";
 
 // Splits "--hubToken", "HUB_TOKEN" and "hub.token" alike.
-bool marks_secret(std::string_view name) {
+std::vector<std::string> words_of_name(std::string_view name) {
   const std::locale& plain = std::locale::classic();
-  std::string before, last;
+  std::vector<std::string> words = {"", ""};  // so that the last two exist
   for (std::size_t i = 0; i < name.size(); ++i) {
     if (!std::isalpha(name[i], plain)) continue;
     if (i == 0 || !std::isalpha(name[i - 1], plain) ||
         (std::isupper(name[i], plain) && std::islower(name[i - 1], plain)))
-      before = std::exchange(last, "");
-    last += std::tolower(name[i], plain);
+      words.emplace_back();
+    words.back() += std::tolower(name[i], plain);
   }
-  const auto has = [](std::string_view words, const std::string& word) {
-    return words.find(" " + word + " ") != std::string_view::npos;
+  return words;
+}
+
+// A password can be a number, but a number under a name like `d_token` is a hyperparameter.
+bool is_secret(std::string_view name, const std::string& value) {
+  const std::vector<std::string> words = words_of_name(name);
+  const auto has = [](std::string_view list, const std::string& word) {
+    return list.find(" " + word + " ") != std::string_view::npos;
   };
-  if (last == "token") return !has(kTokensOfModels, before);
-  return last == "key" ? has(kSecretKeys, before) : has(kSecretWords, last);
+  if (has(kSecretWords, words.back())) return true;
+  if (value.find_first_not_of("0123456789+-.e[], ") == std::string::npos) return false;
+  if (words.back() == "token") return !has(kTokensOfModels, words.end()[-2]);
+  const auto is_credential = [&](const std::string& kind, const std::string& word) {
+    return has(kSecretKeys, kind) && has(" key keys token tokens ", word);
+  };
+  return !has(kPlacesOfSecrets, words.back()) &&
+         std::ranges::adjacent_find(words, is_credential) != words.end();
 }
 
 // Hides secrets, and lists them.
@@ -66,26 +79,26 @@ struct SecretHider {
   void in_assignments(const std::string& key, std::string& word) {
     for (std::size_t begin = 0, at = 0; (at = word.find('=', begin)) != std::string::npos;
          begin = at + 1) {
-      if (!marks_secret(std::string_view(word).substr(begin, at - begin))) continue;
       const std::size_t next = word.find('=', at + 1), comma = word.rfind(',', next);
       const bool has_next = next != std::string::npos && comma != std::string::npos && comma > at;
       const std::size_t size = (has_next ? comma : word.size()) - at - 1;
-      word.replace(at + 1, size, hidden(key, word.substr(at + 1, size)));
+      if (is_secret(word.substr(begin, at - begin), word.substr(at + 1, size)))
+        word.replace(at + 1, size, hidden(key, word.substr(at + 1, size)));
     }
   }
 
   void in_words(const std::string& key, Array& words) {
-    bool is_secret = false;
+    std::string option;  // the previous word, if this one may be its value
     for (std::size_t i = 0; i < words.size(); ++i) {
       auto* word = words[i].get<std::string>();
-      const bool follows_name = std::exchange(is_secret, false);
+      const std::string name = std::exchange(option, "");
       if (word == nullptr) continue;
-      if (follows_name && !word->starts_with("--"))
+      if (!word->starts_with("--") && is_secret(name, *word))
         *word = hidden(fmt::format("{}.{}", key, i), *word);
       else if (word->find('=') != std::string::npos)
         in_assignments(fmt::format("{}.{}", key, i), *word);
-      else
-        is_secret = word->starts_with('-') && marks_secret(*word);
+      else if (word->starts_with('-'))
+        option = *word;
     }
   }
 
@@ -98,8 +111,9 @@ struct SecretHider {
     const bool is_named = key.starts_with("params.") || key.starts_with("script.options.");
     if (!is_named && !key.starts_with("script.arguments")) return;
     auto* text = value.get<std::string>();
-    if (is_named && marks_secret(key) && value.get<bool>() == nullptr)
-      value.data = hidden(key, text != nullptr ? *text : print_value(value));
+    const std::string whole = text != nullptr ? *text : print_value(value);
+    if (is_named && value.get<bool>() == nullptr && is_secret(key, whole))
+      value.data = hidden(key, whole);
     else if (text != nullptr)
       in_assignments(key, *text);
     else if (Array* words = value.get<Array>())

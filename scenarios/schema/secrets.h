@@ -4,7 +4,7 @@
 //   to_toml(without_secrets(scenario));     // ["--hub_token", "<secret>", "--max_tokens=8"]
 //
 // A secret is the value of an entry of `params` or `script.options`, or of `--name value` or
-// `name=value` within these or `script.arguments`, if the last words of its name mark it as one.
+// `name=value` within these or `script.arguments`, if the words of its name mark it as one.
 // Secrets don't identify a run: loading/load.h compares and shows scenarios without them.
 #pragma once
 

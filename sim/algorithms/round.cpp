@@ -135,9 +135,8 @@ std::optional<RoundRefusal> refused_round(const Rule& rule, const RoundConfig& r
   if (is_asynchronous(rule.mixing()))
     return RoundRefusal{{"is asynchronous, so it has no rounds", "a synchronous algorithm"},
                         "kind"};
-  const auto is_delayed = [](const Exchange& one) { return one.delay > 0; };
   if (round.optimizer_state == OptimizerState::kClient &&
-      std::ranges::any_of(rule.exchanges({.periodic = true}), is_delayed))
+      std::ranges::any_of(rule.exchanges({.periodic = true}), &Exchange::delay))
     return RoundRefusal{{"delays its averages, but an optimizer moves only between whole rounds",
                          "\"fresh\" or \"node\", or averages without a delay"},
                         "optimizer_state"};

@@ -72,6 +72,7 @@ class StoredModel(InFolder):
 class Secrets(InFolder):
     def test_the_name_decides(self):
         secrets = ["token", "HF_TOKEN", "hubToken", "api_key", "apikey", "db_password", "client_secret"]
+        secrets += ["HF_TOKEN_READ", "api_keys", "gemini_key"]
         others = ["max_tokens", "tokenizer", "eos_token", "key_dim", "label_key", "password_file", "monkey"]
         params = {name: f"value-of-{name}" for name in secrets + others}
         params["words"] = ["--token", "one", "--api-key=two", "a=1,hf.token=three,b=2", "--use_auth_token", "--lr=3"]
@@ -80,6 +81,14 @@ class Secrets(InFolder):
         self.assertEqual([name for name in params if f'"value-of-{name}"' in text], others)
         hidden = '"<secret>", "--api-key=<secret>", "a=1,hf.token=<secret>,b=2", "--use_auth_token", "--lr=3"'
         self.assertIn(hidden, text)
+
+    def test_a_number_is_a_hyperparameter_unless_it_is_a_password(self):
+        scenario = {**RING, "workload": {"dataset": "quadratic"}}
+        params = {"d_token": 8, "w_token": [0.5, 2], "password": 1234}
+        with self.assertWarnsRegex(Warning, "params"):
+            stored = consim.run(scenario, set={"params": params}).scenario_text()
+        for line in ("d_token = 8", "w_token = [0.5, 2]", 'password = "<secret>"'):
+            self.assertIn(line, stored)
 
     def test_a_secret_of_params_reaches_the_code_but_no_file(self):
         keys = {"output.extendable": True, "output.tensorboard": "boards"}

@@ -146,6 +146,7 @@ class Loaders:
     def __init__(self) -> None:
         self._sizes: set[int] = set()
         self.drop_last = False
+        self.is_overruled = False  # whether the scenario's batch size holds, whatever theirs is
 
     def add(self, data: Any) -> None:
         if isinstance(data, torch_data.DataLoader) and data.batch_size is not None:
@@ -159,7 +160,7 @@ class Loaders:
                 f"train: its DataLoaders have batch sizes from {min(self._sizes)} to {max(self._sizes)}, but all nodes "
                 "use the same; give them one batch_size, or pass their datasets and set workload.batch_size"
             )
-        return min(self._sizes, default=None)
+        return None if self.is_overruled else min(self._sizes, default=None)
 
 
 def batch_size_of(train: Any) -> int | None:
