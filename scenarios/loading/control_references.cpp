@@ -31,11 +31,25 @@ RunConfig training_keys(const RunConfig& run) {
   return result;
 }
 
+// Sets keys to "auto" where their value amounts to the same.
+void drop_idle_choices(Scenario& scenario) {
+  if (scenario.optimizer.clip_norm == 0) scenario.optimizer.clip_after_average.reset();
+  if (separates_clients(scenario)) return;
+  const auto drop = [](sim::RoundConfig& round) {
+    if (round.optimizer_state == sim::OptimizerState::kNode) round.optimizer_state.reset();
+    if (round.average_buffers == false) round.average_buffers.reset();
+  };
+  drop(scenario.algorithm.round);
+  for (Phase& phase : scenario.phase)
+    if (phase.algorithm) drop(phase.algorithm->round);
+}
+
 // Returns the part of the scenario that determines the run up to the end of `phase`.
 Scenario part_up_to(std::size_t phase, Scenario scenario) {
   scenario.name = "part";
   scenario.run = training_keys(scenario.run);
   scenario.output = {};
+  drop_idle_choices(scenario);
   if (scenario.phase.empty()) {
     scenario.algorithm.control = {};
     return scenario;

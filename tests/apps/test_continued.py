@@ -22,8 +22,9 @@ class Continued(program.ProgramTest):
                 self.assertEqual(json.loads(done.stdout)["trajectory_hash"], reached)
                 self.assertIn("is from consim 0.1.0 (ddd03a7", done.stderr)
                 # Synchronous gossip continues with the times that it began with, which a new run wouldn't have.
-                is_unchanged = name in ("ad_psgd", "swift", "gossip_learning", "allreduce", "diloco")
-                what = "may round differently" if is_unchanged else "start it over for the corrected times"
+                what = dict.fromkeys(("allreduce", "diloco"), "may round differently")
+                what |= dict.fromkeys(("ad_psgd", "swift", "gossip_learning"), "numerics version is 17")  # their bytes
+                what = what.get(name, "start it over for the corrected times")
                 self.assertIn(what, done.stderr)
                 with program.h5py.File(stored / f"{name}.h5") as file:
                     self.assertIn(b"from step", file.attrs["continued_by"])
@@ -33,12 +34,13 @@ class Continued(program.ProgramTest):
         hashes = json.loads((stored / "hashes.json").read_text())
         self.assertEqual(len(hashes), 10)
         # These have lossy collectives, which take longer since numerics version 13. The hashes are from that version.
-        corrected = {"clients": "e254cd1ca9934e7a", "clients-flows": "56cdc23a9de63347", "quorum": "dee01a5f1385fde2"}
+        corrected = {"clients": "e254cd1ca9934e7a", "clients-flows": "56cdc23a9de63347"}
         corrected |= {"delayed-clients": "ce282c794bc316e6", "decoupled": "4b4cf0b957b5195d"}
+        corrected |= {"quorum": "e266296715de5b6e"}  # from version 17 on, its 18th step also ends a round of 5
         for name, reached in (hashes | corrected).items():
             with self.subTest(name):
                 done = self.run_ok("run", stored / f"{name}.toml", "-o", stored / f"{name}.h5", "--resume", "--json")
-                self.assertEqual("computes different results" in done.stderr, name in corrected or "welcome" in name)
+                self.assertIn("computes different results", done.stderr)  # the others gossip or count queued bytes
                 self.assertNotIn("starts over", done.stderr)
                 self.assertEqual(json.loads(done.stdout)["trajectory_hash"], reached)
 

@@ -214,11 +214,11 @@ class PausedRuns:
     def test_every_result_opens_with_its_stored_losses(self):
         results = sorted(self.stored.rglob("*.h5"))
         self.assertEqual(len(results), self.RESULTS)
-        for result in results:
+        for number, result in enumerate(results):
             with self.subTest(result.name):
                 self.run_ok("info", result)
-                self.run_ok("export", result, "--csv", self.folder / result.stem)
-                [steps] = (self.folder / result.stem).rglob("steps.csv")
+                self.run_ok("export", result, "--csv", self.folder / str(number))
+                [steps] = (self.folder / str(number)).rglob("steps.csv")
                 with h5py.File(result) as file, open(steps, encoding="ascii") as table:
                     losses = [float(row["train_loss"] or "nan") for row in csv.DictReader(table)]
                     numpy.testing.assert_array_equal(losses, file["steps/train_loss"])
@@ -280,9 +280,10 @@ class PausedByB833ce38(PausedRuns, program.ProgramTest):
                                   "algorithm.weights=samples"], capture_output=True, text=True)
         self.assertIn('algorithm.weights: is "uniform" in this file', changed.stderr)
         status, steps, simulated, *_ = self.recorded["native-paused.h5"]
-        for _ in range(2):  # the second time finds the finished result, which this version has written
-            resumed = lines_of(self.run_ok("run", scenario, "-o", result, "--resume").stdout)
-            self.assertEqual({status, steps, simulated} - set(resumed), set())
+        resumed = lines_of(self.run_ok("run", scenario, "-o", result, "--resume").stdout)
+        self.assertEqual({status, steps, simulated} - set(resumed), set())
+        # The finished result, which this version has written, still belongs to that file.
+        self.assertIn(simulated, lines_of(self.run_ok("run", scenario, "-o", result, "--resume").stdout))
 
     def test_a_sweep_that_relied_on_the_defaults_keeps_its_values_and_its_meaning(self):
         table = self.run_ok("table", self.stored / "defaults", "--value", "train_loss", "--value", "simulated_seconds")
@@ -290,7 +291,7 @@ class PausedByB833ce38(PausedRuns, program.ProgramTest):
         for name in ("fedavg.h5", "relaysgd.h5", "allreduce.h5"):
             self.run_ok("run", self.stored / "defaults" / name, "-o", self.folder / name)
             with h5py.File(self.stored / "defaults" / name) as stored, h5py.File(self.folder / name) as again:
-                for column in ("steps/simulated_seconds", "steps/consensus_distance"):
+                for column in ("steps/simulated_time", "steps/consensus_distance"):
                     # Another CPU may round sums of 1024 numbers differently.
                     numpy.testing.assert_allclose(again[column], stored[column], rtol=1e-12, atol=1e-14)
 

@@ -107,6 +107,7 @@ BOOST_AUTO_TEST_CASE(only_results_of_long_texts_have_version_4_of_the_calculatio
     const std::string text = R"(
 topology = { family = "ring", nodes = 4 }
 cluster.step_time = "1 ms"
+cluster.network.collective = "ring"
 algorithm.kind = "allreduce"
 [workload]
 dataset = "text"
@@ -114,7 +115,7 @@ context = 2
 model = { name = "gpt", width = 8, layers = 1 }
 file = ")";
     const Scenario scenario = parse_scenario(text + file + "\"\n", kOrigin, overrides);
-    return calculations(scenario, assemble(scenario));
+    return calculations(scenario, assemble(scenario), 16);  // version 17 draws their subsets
   };
   BOOST_TEST(version_with(199'900, {}) < 4);
   BOOST_TEST(version_with(200'100, {}) == 4);
@@ -123,17 +124,22 @@ file = ")";
 
 // The text names the program's version, and that of the library that computes gradients.
 BOOST_AUTO_TEST_CASE(programs_that_made_the_same_of_pictures_have_equal_texts) {
-  BOOST_TEST(calculations(pictures({}), assemble(pictures({}))) == 16);  // it gossips
-  const Scenario modeled = pictures({"algorithm.kind=allreduce"});
-  BOOST_TEST(calculations(modeled, assemble(modeled)) == 10);
-  const Scenario scenario = pictures({"algorithm.kind=allreduce", "cluster.step_time=1 ms"});
+  const auto version = [](const Scenario& one) { return calculations(one, assemble(one)); };
+  Overrides keys = {"run.evaluate_local_models=never"};
+  BOOST_TEST(version(pictures({})) == 17);    // local models may see a subset of the test set
+  BOOST_TEST(version(pictures(keys)) == 16);  // it gossips
+  keys.insert(keys.end(), {"algorithm={kind='allreduce',average='parameters'}",
+                           "cluster.network.collective=ring"});
+  BOOST_TEST(version(pictures(keys)) == 10);
+  keys.emplace_back("cluster.step_time=1 ms");
+  const Scenario scenario = pictures(keys);
   const Assembly parts = assemble(scenario);
   const std::string now = numerics(parts);
   std::string before = now;
-  const std::string version = fmt::format("calculations {}", base::kNumericsVersion);
+  const std::string newest = fmt::format("calculations {}", base::kNumericsVersion);
   int times = 0;
-  for (auto at = before.find(version); at != std::string::npos; at = before.find(version), ++times)
-    before.replace(at, version.size(), "calculations 3");
+  for (auto at = before.find(newest); at != std::string::npos; at = before.find(newest), ++times)
+    before.replace(at, newest.size(), "calculations 3");
   BOOST_TEST(times == 2);
   BOOST_TEST(as_used(before, scenario, parts) == as_used(now, scenario, parts));
 }

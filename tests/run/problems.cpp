@@ -56,7 +56,7 @@ std::ostream& operator<<(std::ostream& out, const Change& change) {
   return out;
 }
 
-#define ALLREDUCE "algorithm.kind='allreduce'"
+#define ALLREDUCE "algorithm.kind='allreduce'", "cluster.network.collective='ring'"
 #define TURNS "topology={ family = 'alternating', graphs = 'ring:n=4+star:n=4' }"
 #define PHASES "phase=[{ until = 0.5 }, { topology = { family = 'star', nodes = 4 } }]"
 

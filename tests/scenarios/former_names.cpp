@@ -162,9 +162,9 @@ BOOST_AUTO_TEST_CASE(a_profiles_file_may_have_former_names) {
 BOOST_AUTO_TEST_CASE(values_are_found_under_former_names) {
   const Scenario scenario = parse_scenario(
       kMinimal + "[cluster]\ndevice = { kernel_time = '7 us', " + kFigures + " }\n", kOrigin);
-  BOOST_TEST(value_of(scenario, "algorithm.collective") == "ring");
-  BOOST_TEST(value_of(scenario, "phase.*.algorithm.collective") == "ring");
-  BOOST_TEST(heading_of(scenario, "algorithm.collective") == "ring");
+  BOOST_TEST(value_of(scenario, "algorithm.collective") == "nccl");
+  BOOST_TEST(value_of(scenario, "phase.*.algorithm.collective") == "nccl");
+  BOOST_TEST(heading_of(scenario, "algorithm.collective") == "nccl");
   BOOST_TEST(value_of(scenario, "cluster.device.launch_overhead") == "7 us");
 }
 

@@ -258,7 +258,7 @@ attackers = { kind = "none" }
 # clients: one per node
 participants = []
 # client_speeds: speeds belong to the nodes
-client_state = { tensors = [] }
+client_state = { tensors = [], owner = "client" }
 
 [cluster.network]
 link = "auto"
@@ -267,8 +267,8 @@ link = "auto"
 sharing = "nic"
 overhead = "0 s"
 # host_bandwidth: unlimited
-collective = "ring"
-bucket = "0 B"
+collective = "nccl"
+bucket = "auto"
 # server_bandwidth: no server
 loss = { kind = "resent", probability = 0.0, timeout = "0 s" }
 fabric = { kind = "star" }
@@ -297,7 +297,7 @@ dampening = 0.0
 nesterov = false
 weight_decay = 0.0
 clip_norm = 0.0
-clip_after_average = false
+clip_after_average = "auto"
 decay_norms_and_biases = true
 foreach = true
 
@@ -409,7 +409,7 @@ BOOST_AUTO_TEST_CASE(differences_name_the_key_and_both_values) {
       {"run.epochs", "(not given)", "1"},
       {"run.steps", "5", "(not given)"},
       {"cluster.jitter.sigma", "(not given)", "0.5"},
-      {"algorithm.average", "(not given)", "\"parameters\""},
+      {"algorithm.average", "(not given)", "\"gradients\""},
       {"algorithm.quorum", "(not given)", "1.0"},
       {"algorithm.grace", "(not given)", "\"0 s\""}};
   BOOST_TEST((found == expected));

@@ -267,7 +267,7 @@ const Wrong kWrong[] = {
      "best_constant, fastest, column_stochastic, with or without the prefix lazy_, or a CSV or "
      ".npy file"},
     {"alternating:n=4,graphs=ring:n=4",
-     "n: unknown key with family = \"alternating\"; expected one of family, graphs, mixing"},
+     "n: unknown key with family = \"alternating\"; expected one of family, graphs, seed, mixing"},
     {"alternating:graphs=ring:n=4+star:n=5",
      "graphs: found graphs of 4 and 5 nodes; expected the same number of nodes in all graphs"},
     {"alternating:graphs=", "\"graphs=\" has no value; " SYNTAX},

@@ -355,8 +355,8 @@ BOOST_AUTO_TEST_CASE(only_gradients_are_averaged_in_buckets) {
   const std::int64_t left =
       gradient_cost(bucketed, AllReduce::kRing, kFabricMessage).duration.count();
   BOOST_TEST(left < whole);
-  // The first step begins with an average of the parameters.
-  BOOST_TEST(time(kGradients, {500'000}) == 2 * (kStep.count() + left) + whole);
+  // The first step begins with an average of the parameters, which is free.
+  BOOST_TEST(time(kGradients, {500'000}) == 2 * (kStep.count() + left));
 }
 
 // 1 MB at 1e-9 bytes a second takes 1e15 s, and the clock ends at 4.6e9 s. The other messages
