@@ -97,7 +97,6 @@ consim_add_program_test(estimate memory_limit)  # sanitizers keep freed memory
 consim_add_program_test(explain)
 consim_add_program_test(suggested_keys)
 consim_add_program_test(link_names)
-consim_add_program_test(ring_note)
 consim_add_program_test(export)
 consim_add_program_test(extension)
 consim_add_program_test(first_steps training)

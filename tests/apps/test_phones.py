@@ -35,7 +35,8 @@ class Phones(program.ProgramTest):
         for name, value in (("client_device_capacity", device), ("client_behave_trace", trace)):
             (self.folder / name).write_bytes(pickle.dumps({client: value for client in range(1, 121)}))
         tables = subprocess.run([sys.executable, SCRIPT], cwd=self.folder, capture_output=True, text=True, check=True)
-        done = self.run_ok("run", self.scenario(SCENARIO + tables.stdout), "-o", self.folder / "phones.h5", "--json")
+        scenario = self.scenario(SCENARIO + tables.stdout + 'collective = "ring"\n')
+        done = self.run_ok("run", scenario, "-o", self.folder / "phones.h5", "--json")
         # A step computes for 3 · 20 · 100 ms = 6 s. An average takes 198 exchanges of 50 ms and less than 0.1 ms for 8 bytes.
         # The first one ends while all are away again, so the second step begins at 70 s.
         seconds = 70 + 2 * (6 + 198 * 0.05)

@@ -1,4 +1,4 @@
-"""The pipelined ring all-reduce, its note, and calibration with the output of nccl-tests."""
+"""The pipelined ring all-reduce, and calibration with the output of nccl-tests."""
 
 import json
 import math
@@ -18,6 +18,7 @@ message_size = "4 MiB"
 latency = "10 ms"
 bandwidth = "1 Gbit/s"
 collective = "pipelined_ring"
+bucket = "0 B"
 """
 NETWORK = "cluster.network."
 # Header, row format and time unit of the three layouts of all_reduce_perf.
@@ -133,20 +134,6 @@ class PipelinedRing(program.ProgramTest):
         self.check(
             2 * played(2**21, [(0.01, 125e6)] * 4) - hidden, "algorithm.average=gradients", NETWORK + "bucket=2 MiB"
         )
-
-    def test_the_note_appears_only_where_the_plain_ring_matters(self):
-        ring = NETWORK + "collective=ring"
-        for noted, *settings in [
-            (True, ring),
-            (False,),
-            (False, ring, "algorithm.kind=dsgd"),
-            (False, ring, "cluster.step_time=10 s"),
-            (False, ring, NETWORK + "latency=1 us"),
-            (False, ring, "algorithm={ kind = 'local_sgd', period = 5 }"),
-            (True, ring, "algorithm={ kind = 'diloco', period = 5 }"),  # which starts with an average
-        ]:
-            done = self.run_ok("validate", self.scenario(SCENARIO), *options("--set", settings))
-            self.assertEqual("is slow on this network" in done.stdout + done.stderr, noted, settings)
 
     def test_topologies_can_be_compared_with_it(self):
         done = self.run_ok(

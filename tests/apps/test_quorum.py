@@ -63,15 +63,15 @@ class Quorum(program.ProgramTest):
         # The average takes 2 · 5 · (2 ms + 1/6 MB / 1 GB/s) = 21.7 ms, and node 4 has contributed in both cases.
         def offline_from(time, algorithm):
             outage = f"cluster.outages={{kind='scheduled',list=[{{node=4,from='{time}',to='0.153 s'}}]}}"
-            return self.result(algorithm + ",quorum=0.6", outage, words=["--overwrite"])
+            return self.result(algorithm + ",quorum=0.6", outage, "cluster.network.collective=ring", words=["--overwrite"])
 
-        for algorithm in ("kind='fedavg',period=2", "kind='diloco',period=2",
-                          "kind='decoupled_diloco',period=2,fragments=2"):
+        for algorithm, numerics in (("kind='fedavg',period=2", 7), ("kind='diloco',period=2", 7),
+                                    ("kind='decoupled_diloco',period=2,fragments=2", 17)):
             with self.subTest(algorithm):
                 during, after = offline_from("1 ms", algorithm), offline_from("22 ms", algorithm)
                 numpy.testing.assert_array_equal(during["x"], after["x"])
                 numpy.testing.assert_array_equal(during["steps"], after["steps"])
-                self.assertEqual(during["numerics"], 7)
+                self.assertEqual(during["numerics"], numerics)
 
     def test_frequent_outages_with_churn_or_client_sampling(self):
         outages = "cluster.outages={kind='random',every='30 ms',duration='30 ms'}"

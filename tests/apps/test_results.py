@@ -25,6 +25,7 @@ message_size = "1 MB"
 [cluster.network]
 latency = "50 us"
 bandwidth = "1 GB/s"
+collective = "ring"
 [workload]
 dataset = "quadratic"
 [run]

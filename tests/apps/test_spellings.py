@@ -96,7 +96,7 @@ class Spellings(program.ProgramTest):
                     self.assertEqual(seconds, self.timed(text, *keys)[0])
                     self.assertEqual("cluster.network.link has no effect" in notes, len(keys) == 2)
         # A step takes 10 ms, the profile's latency of 1 ms, and two messages of 5 ms.
-        self.assertAlmostEqual(self.timed(text + bandwidth)[0], 5 * 0.021)
+        self.assertAlmostEqual(self.timed(text + bandwidth, "cluster.network.collective=ring")[0], 5 * 0.021)
 
     def test_a_missing_link_profile_is_reported_despite_an_override(self) -> None:
         path = self.write("s.toml", TIMED + 'cluster.network = { link = "absent.toml", latency = "1 ms" }')

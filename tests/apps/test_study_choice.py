@@ -24,7 +24,8 @@ RING = {
     "optimizer": {"momentum": 0.5, "learning_rate": {"peak": 0.1, "decay_at": [0.5]}},
     "run": {"steps": 40},
 }
-BASELINE, DDP, GOSSIP = {"kind": "allreduce"}, {"kind": "allreduce", "average": "gradients"}, {"kind": "dsgd"}
+BASELINE, DDP, GOSSIP = {"kind": "allreduce", "average": "parameters"}, {"kind": "allreduce"}, {"kind": "dsgd"}
+FASTEST = {"cluster.network.collective": "fastest"}
 ADAM = {"optimizer": {"kind": "adam", "learning_rate": 0.02}, "run.steps": 200}
 
 
@@ -94,8 +95,8 @@ class Schedules(ChoiceTest):
         """The metric is the distance itself, so phase 0 needs control, while its last step leaves phase 1 free."""
         words = ("--metric", "phases/max_consensus_distance:0", "--goal", "lowest", "--fractions", "1/16")
         # The first call only measures the distance, so its tolerance is too small for any arm.
-        largest = self.study({}, *words, "--tolerance", "1e-6")["arms"][1]["distance"]
-        answer = self.study({}, *words, "--tolerance", largest / 10)
+        largest = self.study(FASTEST, *words, "--tolerance", "1e-6")["arms"][1]["distance"]
+        answer = self.study(FASTEST, *words, "--tolerance", largest / 10)
         self.assertEqual([arm["verdict"] for arm in answer["arms"][1:4]], ["harmful", "harmful", "harmless"])
         self.assertEqual([one["gossips"] for one in answer["schedule"]], [False, True])
         self.assertIn("In phase 0, acceptable gossip saves no time.", " ".join(answer["summary"]))
@@ -109,7 +110,7 @@ class Schedules(ChoiceTest):
         self.assertEqual(answer["rejected"]["arms"][1]["verdict"], "harmful")
         self.assertEqual(([one["gossips"] for one in answer["schedule"]], answer["confirmation"]), ([False] * 2, None))
         self.assertEqual(self.recommended()["simulated_seconds"], answer["seconds"])
-        baseline = self.by_hand(keys | {"cluster.network.collective": "fastest"}, BASELINE)
+        baseline = self.by_hand(keys, BASELINE)
         self.assertEqual(baseline["simulated_seconds"], answer["seconds"])
 
     def test_the_distance_is_the_largest_of_the_phase_and_the_target_is_after_mixing(self):
@@ -132,12 +133,12 @@ class AgainstDdp(ChoiceTest):
         keys |= {"cluster.network.bucket": "100 kB", "optimizer.clip_norm": 1e9}  # it keeps gossip from overlapping
         answer = self.study(keys)
         self.assertEqual([one["ddp"] for one in answer["schedule"]], [True, True])
-        ddp = self.by_hand(keys | {"optimizer.clip_after_average": True}, DDP)
+        ddp = self.by_hand(keys, DDP)
         self.assertEqual(answer["seconds"], ddp["simulated_seconds"])
         self.assertNotIn("no effect", self.done.stderr)
 
     def test_the_saving_is_measured_against_ddp_with_its_buckets(self):
-        keys = {"cluster.network.bucket": "250 kB", "cluster.network.collective": "nccl"}
+        keys = {"cluster.network.bucket": "250 kB"}
         answer = self.study(keys)
         ratio = self.recommended()["simulated_seconds"] / self.by_hand(keys, DDP)["simulated_seconds"]
         self.assertIn(f"needs {ratio:.2f} times the time of DDP", " ".join(answer["summary"]))
@@ -159,7 +160,7 @@ class AgainstDdp(ChoiceTest):
     def test_ddp_clips_the_mean_gradient(self):
         """Without noise, DDP finds the mean of the nodes' minima, and the baseline their geometric median."""
         keys = {"optimizer.clip_norm": 0.5, "workload.noise": 0, "run.steps": 80}
-        self.check_that_ddp_wins(keys, "the clipping", {"optimizer.clip_after_average": True})
+        self.check_that_ddp_wins(keys, "the clipping", {})
 
     def test_ddp_can_have_its_own_learning_rate(self):
         self.study(ADAM)  # another rate fits into the same folder
@@ -210,11 +211,11 @@ class AgainstDdp(ChoiceTest):
 class Clocks(ChoiceTest):
     def test_the_answer_names_its_all_reduce_and_the_one_that_reverses_it(self):
         keys = {"topology.nodes": 16, "algorithm.gossip_rounds": 3}
-        ideal = self.study(keys)
-        self.assertNotIn("hivemind", self.done.stderr + self.done.stdout)
+        ideal = self.study(keys | FASTEST)
         self.assertEqual((ideal["all_reduce"], ideal["confirmation"]), ("butterfly", None))
         self.assertRegex(" ".join(ideal["summary"]), "an ideal butterfly.*With NCCL's.*then uncontrolled gossip")
-        library = self.study(keys | {"cluster.network.collective": "nccl"}, folder="nccl")
+        library = self.study(keys, folder="nccl")
+        self.assertNotIn("hivemind", self.done.stderr + self.done.stdout)
         self.assertRegex(" ".join(library["summary"]), "assume NCCL's.*With an ideal butterfly.*no acceptable gossip")
         for one, other in ((ideal, library), (library, ideal)):
             [estimate] = one["other_collectives"]
@@ -241,7 +242,8 @@ class Clocks(ChoiceTest):
         keys = ADAM | {"optimizer.clip_norm": 0.5}
         expected = self.study(keys)["arms"][-1]["values"]
         sweep = self.out / "study-sweep.toml"
-        sweep.write_text(sweep.read_text().replace("set.optimizer.clip_after_average = true\n", ""))
+        name = 'name = "all-reduce-gradients"\n'
+        sweep.write_text(sweep.read_text().replace(name, name + "set.optimizer.clip_after_average = false\n"))
         for path in self.out.glob("all-reduce-gradients*"):
             path.unlink()
         self.run_ok("batch", sweep, "-o", self.out)

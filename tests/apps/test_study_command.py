@@ -79,14 +79,14 @@ class EqualHessians(program.ProgramTest):
 
     def test_every_arm_equals_its_scenario_written_by_hand_and_run_alone(self):
         for arm in self.answer["arms"]:
-            algorithms = ['{ kind = "allreduce" }'] * 2
+            algorithms = ['{ kind = "allreduce", average = "parameters" }'] * 2
             if arm["phase"] is not None:
                 control = f'kind = "fraction_of_max", fraction = {arm["fraction"]}, reference = "pilot"'
                 algorithms[arm["phase"]] = f"{{ control = {{ {control} }} }}" if arm["fraction"] else "{}"
             phases = "phase = [{{ until = 0.5, algorithm = {} }}, {{ algorithm = {} }}]".format(*algorithms)
             alone = self.folder / f"{arm['name']}.h5"
-            changes = ("--set", "seed=2", "--set", "cluster.network.collective=fastest")
-            self.run_ok("run", self.scenario(QUADRATIC + phases), *changes, "--set", "output.models=none", "-o", alone)
+            changes = ("--set", "seed=2", "--set", "output.models=none")
+            self.run_ok("run", self.scenario(QUADRATIC + phases), *changes, "-o", alone)
             self.assert_same_result(alone, self.out / f"{arm['name']},seed=2.h5")
 
     def test_a_study_that_is_killed_moved_and_repeated_gives_the_same_answer(self):
@@ -145,14 +145,16 @@ class EqualHessians(program.ProgramTest):
 
 
 class Options(StudyTest):
-    def test_all_reduce_is_the_fastest_one_unless_the_scenario_names_one(self):
+    def test_all_reduce_is_nccls_unless_the_scenario_names_one(self):
+        self.assertEqual(self.study(*SMALL)["all_reduce"], "nccl")
         # On 8 nodes, the butterfly pays 2 latencies and the ring 14; gossip pays one.
-        fastest = self.study(*SMALL)
+        words = (*SMALL, "--set", "cluster.network.collective=fastest")
+        fastest = self.study(*words, folder="fastest")
         ring = self.study(*SMALL, "--set", "cluster.network.collective=ring", folder="ring")
         seconds = [answer["arms"][0]["simulated_seconds"] for answer in (fastest, ring)]
         numpy.testing.assert_allclose(seconds, [60 * 0.003, 60 * 0.015], rtol=0.01)  # the bytes take 1 µs each time
         self.assertIs(fastest["all_reduce_is_as_fast"], False)
-        slow = self.study(*SMALL, "--set", "algorithm.gossip_rounds=4", folder="slow")
+        slow = self.study(*words, "--set", "algorithm.gossip_rounds=4", folder="slow")
         self.assertIs(slow["all_reduce_is_as_fast"], True)
         self.assertIn("all-reduce is at least as fast", " ".join(slow["summary"]))
 
