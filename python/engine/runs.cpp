@@ -81,7 +81,7 @@ run::Forecast estimate_resolved(const ResolvedRun& resolved, const run::RunOptio
   const nb::gil_scoped_release others;
   std::atomic<bool> stop = false;
   return run::forecast(
-      resolved.scenario, options.threads, options.device, stop,
+      as_single_run(resolved.scenario), options.threads, options.device, stop,
       [&](const Scenario& one) { return task_of(one, resolved.given, options.device); });
 } catch (const base::InputError& error) {
   throw for_python(error);

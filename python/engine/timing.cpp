@@ -54,7 +54,7 @@ nb::dict validated(const RunRequest& request) {
   std::string text;
   ask_about(request, [&](const Scenario& scenario, const TaskMaker& make) {
     found = run::validate(scenario, make);
-    text = to_toml(scenario);
+    text = to_toml(as_single_run(scenario));
     if (found.problems.empty()) return;
     const bool has_lines =
         std::filesystem::is_regular_file(request.file) && !results::is_hdf5(request.file);

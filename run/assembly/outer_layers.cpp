@@ -60,6 +60,15 @@ sim::Optimizer with_outer_layers(sim::Optimizer optimizer, const sim::Learner* l
          .allowed = "expected the names of the embeddings and the output layer, or []"});
   muon->adamw_for = embeddings_of(*learner);
   std::ranges::copy(output, std::back_inserter(*muon->adamw_for));
+  const auto is_hidden = [&](const sim::ParameterBlock& block) {
+    return block.shape.size() >= 2 && std::ranges::count(*muon->adamw_for, block.name) == 0;
+  };
+  if (!muon->adamw_for->empty() && std::ranges::none_of(learner->layout().blocks, is_hidden))
+    throw base::InputError(
+        {.key = "optimizer.adamw_for",
+         .what = "Muon leaves the embeddings and the output layer to AdamW, but the model has no "
+                 "other matrix",
+         .allowed = "expected [], so that Muon updates them, or the optimizer \"adamw\""});
   return optimizer;
 }
 

@@ -14,7 +14,7 @@
 namespace consim::run {
 
 /// Resolves Muon's `adamw_for = "auto"`, if there is a learner. Throws InputError if the output
-/// layer has several matrices.
+/// layer has several matrices, or if no matrix is left for Muon.
 sim::Optimizer with_outer_layers(sim::Optimizer optimizer, const sim::Learner* learner);
 /// Resolves Decoupled DiLoCo's `plain_average_for = "auto"`, if there is a learner.
 sim::RuleConfig with_embeddings(sim::RuleConfig rule, const sim::Learner* learner);
