@@ -314,9 +314,8 @@ class OnResults(unittest.TestCase):
             keys = ("run.steps=60", "cluster.step_time=1 s", "cluster.network.latency=0 s", *keys)
             command("run", "quadratic.toml", "-o", name, *(f"--set={key}" for key in keys))
 
-        for period in (11, 36):  # with steps of one second; a round of local epochs is completed
-            rounds = ("algorithm.kind=local_sgd", "algorithm.local_epochs=1", f"workload.steps_per_epoch={period}")
-            run(f"time-{period}.h5", "run.stop_when.simulated_time=9.5 s", *rounds)
+        for seconds in (11, 36):  # a step is completed
+            run(f"time-{seconds}.h5", "run.stop_when.simulated_time=9.5 s", f"cluster.step_time={seconds} s")
         # Six nodes send two messages of 1 MB in each gossip round.
         for rounds in (1, 5):
             keys = ("cluster.message_size=1 MB", "run.stop_when.bytes_sent=20 MB", f"algorithm.gossip_rounds={rounds}")

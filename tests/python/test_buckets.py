@@ -43,7 +43,8 @@ class Buckets(unittest.TestCase):
         special = {"gradient_tracking": {"form": "adapt_then_combine"}, "gossip_pga": {"period": 100}}
         for name in names:
             with self.subTest(name):
-                self.assert_saves(SAVED, {"algorithm": {"kind": name, **special.get(name, {})}})
+                gossips = STEPS - (name == "gossip_pga")  # whose last step ends its round with an all-reduce
+                self.assert_saves(SAVED * gossips / STEPS, {"algorithm": {"kind": name, **special.get(name, {})}})
 
     def test_others_get_a_note(self):
         for keys in (

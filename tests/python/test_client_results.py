@@ -168,8 +168,10 @@ class PersonalModels(unittest.TestCase):
 
     def test_a_run_may_stop_within_a_round(self):
         keys = {"run.evaluate_clients": None, "run.evaluate_every_steps": 3}
-        result = run(keys, callbacks=[lambda row: row["step"] == 3])
-        self.assert_models(result, fedper(result.sampled_clients().to_numpy(), steps=3))
+        stopped = run(keys, callbacks=[lambda row: row["step"] == 3])  # one more step ends the round
+        for result, steps in ((run({**keys, "run.steps": 3}), 3), (stopped, 4)):
+            self.assertEqual(result.attributes["steps_done"], steps)
+            self.assert_models(result, fedper(result.sampled_clients().to_numpy(), steps=steps))
 
     def test_a_resumed_run_has_the_same_models_and_scores(self):
         keys = {**ATTRIBUTES, "run.evaluate_every_steps": 1, "run.evaluate_local_models": "end"}

@@ -31,6 +31,7 @@ PEERS: Scenario = {
     "run": {"rounds": ROUNDS, "timing_only": True},
 }
 SERVER = changed(PEERS, {"cluster.network.server_bandwidth": "1 GB/s"})
+RING = {"cluster.network.collective": "ring"}  # whose messages have no costs of a library
 TRAINING = {"run.timing_only": False}
 SPEEDS = "cluster.client_speeds"
 ROUNDING = 1e-7  # seconds: a round adds up a few dozen durations, each rounded to a nanosecond
@@ -136,14 +137,14 @@ class Server(unittest.TestCase):
 
 class Peers(unittest.TestCase):
     def test_a_ring_all_reduce_waits_for_the_slowest_hop_among_the_clients(self) -> None:
-        clients, seconds = rounds_of(PEERS)
+        clients, seconds = rounds_of(PEERS, RING)
         hops = between(clients, numpy.roll(clients, -1, axis=1), SIZE / NODES)
         expected = PERIOD * STEP[clients].max(axis=1) + 2 * (NODES - 1) * hops.max(axis=1)
         assert_allclose(seconds[1:], expected[1:], rtol=0, atol=ROUNDING)
 
     def test_gossip_and_the_hand_over_use_the_links_of_their_clients(self) -> None:
         keys = {"algorithm": {"kind": "dsgd", "order": "adapt_then_combine"}, "cluster.network.sharing": "none"}
-        sampled, seconds = rounds_of(PEERS, keys, period=1)
+        sampled, seconds = rounds_of(PEERS, keys | RING, period=1)
         ends, expected = numpy.zeros(NODES), []
         for number, clients in enumerate(sampled):
             if number > 0:
@@ -160,7 +161,7 @@ class Peers(unittest.TestCase):
         speeds = {"step_time": "1 s", "latency": "10 ms", "download": "1 MB/s", "upload": "1 MB/s"}
         nodes = {"cluster.step_time": "1 s", "cluster.network.latency": "20 ms", "cluster.network.bandwidth": "1 MB/s"}
         for kind in ("dsgd", "local_sgd", "fedavg"):
-            for keys in ({}, {"cluster.network.overhead": "3 ms"}, {"cluster.network.sharing": "none"}):
+            for keys in ({}, {"cluster.network.overhead": "3 ms"}, {"cluster.network.sharing": "none", **RING}):
                 scenario = changed(PEERS, {"algorithm": {"kind": kind}, **keys})
                 one, other = run(scenario, {SPEEDS: speeds})[0], run(scenario, {SPEEDS: None, **nodes})[0]
                 assert_allclose(one.simulated_seconds, other.simulated_seconds, rtol=ROUNDING, err_msg=f"{kind} {keys}")

@@ -58,6 +58,8 @@ SCENARIO = {
 }
 ALL = {"run.evaluate_clients": "all"}
 UNAVERAGED = {"algorithm.average_buffers": False}
+QUORUM = {"cluster.client_state": None, "algorithm.quorum": 0.5}
+ON_NODES = {"cluster.client_state.owner": "node"}
 OWN = {"cluster.client_state.attributes": "client", **ALL}
 TASK = {
     "loss": nn.CrossEntropyLoss(),
@@ -153,7 +155,7 @@ class Training(unittest.TestCase):
     def test_attributes_follow_their_clients(self):
         for arguments in ({"threads": 1}, PROCESSES, DEVICE):
             with self.subTest(**arguments):
-                self.assert_all_clients(run(OWN, model=REMEMBERING, **arguments), REMEMBERING)
+                self.assert_all_clients(run(ALL, model=REMEMBERING, **arguments), REMEMBERING)
 
     def test_attributes_and_optimizers_move_together(self):
         keys = {**OWN, "algorithm.optimizer_state": "client", "optimizer": None}
@@ -171,7 +173,7 @@ class Training(unittest.TestCase):
 
     def test_a_custom_rule_equals_fedavg(self):
         keys = {**ALL, "cluster.client_state.tensors": [*PRIVATE, "*.running_*", "*_tracked"]}
-        built_in = run({**keys, "algorithm": {"kind": "fedavg", "period": PERIOD}}).evaluations
+        built_in = run({**keys, "algorithm": {"kind": "fedavg", "period": PERIOD, "weights": "uniform"}}).evaluations
         custom = run({**keys, "algorithm": None}, rule=FedBN(PRIVATE))
         numpy.testing.assert_allclose(
             custom.evaluations.local_test_entropy_mean, built_in.local_test_entropy_mean, rtol=0, atol=TOLERANCE
@@ -182,7 +184,8 @@ class Training(unittest.TestCase):
         """With all parameters private, each node trains as if it were alone."""
         keys = {"topology.nodes": 5, "cluster.step_time": "1 ms", "output.models": "all"}
         private = run({**keys, "algorithm": {"kind": "dsgd"}, "cluster.client_state.tensors": ["*"]})
-        alone = run({**keys, "algorithm": {"kind": "local_sgd", "period": 100}, "cluster.client_state": None})
+        apart = {"family": "erdos_renyi", "nodes": 5, "probability": 0}
+        alone = run({**keys, "algorithm": {"kind": "dsgd"}, "topology": apart, "cluster.client_state": None})
         for node in range(5):
             torch.testing.assert_close(private.state_dict(node), alone.state_dict(node), rtol=0, atol=0)
 
@@ -235,43 +238,52 @@ class LateChanges(unittest.TestCase):
         frozen.norm.seen = nn.Parameter(torch.zeros(1), requires_grad=False)
         for model in (frozen, with_buffer(torch.zeros(1).long()), with_buffer(torch.zeros(1).double())):
             with self.assertRaisesRegex(consim.InputError, "norm.seen can't follow its client"):
-                self.run_with(model, count, UNAVERAGED)
-            self.assert_counts_own_steps(self.run_with(model, count, OWN))
+                self.run_with(model, count, UNAVERAGED | ON_NODES)
+            for keys in ({}, UNAVERAGED):
+                self.assert_counts_own_steps(self.run_with(model, count, keys))
             if model is not frozen:  # average_buffers gives all buffers a place in the row
-                self.assert_counts_own_steps(self.run_with(model, count))
+                self.assert_counts_own_steps(self.run_with(model, count, ON_NODES))
 
     def test_resuming_does_not_bypass_the_error(self):
         """The checkpoint is at the start of the last round, where the changed buffer first meets another client."""
         model, last = with_buffer(torch.zeros(1).long()), (ROUNDS - 1) * PERIOD
         with tempfile.TemporaryDirectory() as folder:
-            keys = {"run.checkpoint_every_steps": last, **UNAVERAGED}
+            keys = {"run.checkpoint_every_steps": last, **UNAVERAGED, **ON_NODES}
             arguments = {"start": last - 1, "output": f"{folder}/result.h5", "resume": True}
             for _ in range(2):
                 with self.assertRaisesRegex(consim.InputError, "norm.seen can't follow its client"):
                     self.run_with(model, lambda norm: norm.seen.add_(1), keys, **arguments)
                 self.assertTrue(os.path.exists(f"{folder}/result.h5.checkpoint"))
 
-    def test_a_buffer_that_is_new_resized_or_too_large_is_rejected(self):
+    def test_a_buffer_that_is_new_resized_or_too_large_is_rejected_unless_attributes_move(self):
         for model, change, start in (
             (PLAIN, lambda norm: norm.register_buffer("seen", torch.ones(1)), 2 * PERIOD),
             (with_buffer(torch.zeros(1)), lambda norm: setattr(norm, "seen", torch.ones(2)), 2 * PERIOD),
             (with_buffer(torch.tensor([3**38])), lambda norm: norm.seen.add_(1), 0),
         ):
             with self.assertRaisesRegex(consim.InputError, "norm.seen can't follow its client"):
-                self.run_with(model, change, start=start)
+                self.run_with(model, change, ON_NODES, start=start)
+
+    def test_a_new_buffer_follows_its_client(self):
+        def count(norm):
+            norm.register_buffer("seen", getattr(norm, "seen", torch.zeros(1)) + 1)
+
+        self.assert_counts_own_steps(self.run_with(PLAIN, count))
 
     def test_a_cache_outside_the_state_dict_is_an_attribute(self):
-        result = self.run_with(with_buffer(None, persistent=False), lambda norm: setattr(norm, "seen", torch.ones(2)))
-        self.assertIn("inherits the model's attributes norm.seen", " ".join(result.notes))
-        self.assertIn("average_buffers: leaves out norm.seen", " ".join(result.notes))
+        model, fill = with_buffer(None, persistent=False), lambda norm: setattr(norm, "seen", torch.ones(2))
+        with self.assertRaisesRegex(consim.InputError, "would inherit the model's attributes norm.seen"):
+            self.run_with(model, fill, QUORUM)
+        self.assertIn("average_buffers: leaves out norm.seen", " ".join(self.run_with(model, fill).notes))
 
-    def test_an_inherited_attribute_gets_a_note(self):
-        def notes(keys=None, **arguments):
-            return " ".join(self.run_with(PLAIN, lambda norm: setattr(norm, "eps", 0.1), keys, **arguments).notes)
+    def test_an_attribute_that_would_be_inherited_is_rejected(self):
+        def change(norm):
+            norm.eps = 0.1
 
         for arguments in ({}, PROCESSES, DEVICE):
-            self.assertIn("inherits the model's attributes norm.eps", notes(**arguments))
-        self.assertNotIn("inherits", notes({"cluster.client_state.attributes": "node"}))
+            with self.assertRaisesRegex(consim.InputError, "would inherit the model's attributes norm.eps"):
+                self.run_with(PLAIN, change, QUORUM, **arguments)
+        self.run_with(PLAIN, change, {**QUORUM, "cluster.client_state.attributes": "node"})
 
     def test_a_rate_that_differs_by_round_gets_a_note(self):
         for optimizer, differs in (
@@ -284,14 +296,9 @@ class LateChanges(unittest.TestCase):
 
 
 class Messages(unittest.TestCase):
-    def test_inherited_state_gets_a_note(self):
-        rule = {"algorithm": None}
-        for keys, arguments, text in (
-            ({}, {"model": REMEMBERING}, "inherits the model's attributes"),
-            ({**rule, "cluster.client_state": None}, {"rule": FedBN(PRIVATE)}, "norm.weight, which the rule never"),
-            (rule, {"rule": FedBN(PRIVATE)}, "inherits the buffer shared_norm.running_mean"),
-        ):
-            self.assertIn(text, " ".join(run(keys, **arguments).notes))
+    def test_a_parameter_that_the_rule_never_sends_gets_a_note(self):
+        result = run({"algorithm": None, "cluster.client_state": None}, rule=FedBN(PRIVATE))
+        self.assertIn("norm.weight, which the rule never", " ".join(result.notes))
         declared = run({"cluster.client_state.attributes": "node"}, model=REMEMBERING)
         self.assertNotIn("inherits", " ".join([*declared.notes, *run().notes]))
 
@@ -305,10 +312,12 @@ class Messages(unittest.TestCase):
             ({"cluster.client_state.tensors": ["nrom.*"]}, {}, "matches no trained parameter or buffer"),
             ({"algorithm": {"kind": "diloco"}}, {}, "can't keep parameters private"),
             ({"algorithm": {"kind": "allreduce", "average": "gradients"}}, {}, "only averages the models"),
-            ({"algorithm": controlled}, {}, "with consensus control"),
+            ({"algorithm": controlled}, {}, "would inherit the buffer shared_norm.running_mean"),
+            ({"algorithm": controlled, **ON_NODES}, {}, "with consensus control"),
+            (QUORUM, {"model": REMEMBERING}, "would inherit the model's attributes"),
             ({"algorithm.quorum": 0.5}, {}, "cluster.client_state and a quorum"),
             ({"algorithm": None}, {"rule": FedBN(["norm.*"])}, "sends head.bias in its variable shared"),
-            ({**OWN, "optimizer": None}, {"optimizer": hooking}, "optimizer= changes the model"),
+            ({**OWN, "optimizer": None}, {"optimizer": hooking}, "adds hooks to the model"),
         ):
             with self.subTest(message), self.assertRaisesRegex(consim.InputError, message):
                 run(keys, **arguments)

@@ -206,3 +206,9 @@ def test_embeddings_and_the_output_layer_are_found_by_what_the_model_does(table,
     )
     torch.testing.assert_close(default, named, atol=0, rtol=0)
     assert not torch.equal(default["table.weight"], none["table.weight"])
+
+
+def test_muon_rejects_a_model_whose_only_matrix_would_go_to_adamw():
+    shards = shards_of(8, 8, 8, 8)
+    with pytest.raises(consim.InputError, match="has no other matrix"):
+        train(nn.Linear(shards[0][0].shape[1], 3), shards, run={"steps": 2}, optimizer={"kind": "muon"})

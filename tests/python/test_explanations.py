@@ -88,7 +88,8 @@ class Explanations(unittest.TestCase):
         parts = result.explain().parts
         self.assertEqual(parts.nanoseconds.sum(), round(result.simulated_seconds * 1e9))
         found = {(part.cause, part.in_collective): part.nanoseconds for part in parts.itertuples()}
-        expected = {("latency", False): LATENCY, ("transfer", False): 4000 / BANDWIDTH}
+        # A send waits for its receiver's notification.
+        expected = {("latency", False): 2 * LATENCY, ("transfer", False): 4000 / BANDWIDTH}
         # gloo takes six round trips, and in each of its two passes only four segments of 50 bytes aren't hidden.
         expected |= {("latency", True): 12 * LATENCY, ("transfer", True): 8 * 50 / BANDWIDTH}
         self.assertEqual(found, {key: round(seconds * 1e9) for key, seconds in expected.items()})

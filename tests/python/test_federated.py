@@ -165,10 +165,9 @@ class Training(unittest.TestCase):
 
     def test_buffers_are_averaged_and_charged(self) -> None:
         sgd = functools.partial(torch.optim.SGD, lr=RATE)
-        result, _ = run(scenario(weights="samples", average_buffers=True), model=NORMED)
+        result, _ = run(scenario(period=PERIOD), model=NORMED)
         self.assert_state(result, fedavg(NORMED, sampled(), sgd, False))
-        plain, notes = run(scenario(weights="samples"), model=NORMED)
-        self.assertIn("algorithm.average_buffers: buffers", notes)
+        plain, _ = run(scenario(average_buffers=False), model=NORMED)
         sent = [one.evaluations.bytes_sent.iloc[-1] for one in (plain, result)]
         self.assertEqual(sent[1] * 18, sent[0] * 27)  # 18 parameters, 8 statistics and a counter
 
@@ -214,11 +213,9 @@ class Training(unittest.TestCase):
                     resumed = run(keys, output=output, resume=True, **arguments)[0].state_dict()
                 self.assertTrue(all(resumed[key].equal(whole[key]) for key in whole))
 
-    def test_defaults_that_depart_from_the_published_method_get_notes(self) -> None:
-        _, notes = run(scenario(weights="uniform"), set={"optimizer.momentum": 0.9})
-        self.assertIn("clients with 3 to 8 samples have equal weights", notes)
-        self.assertIn("inherits another client's optimizer state", notes)
-        self.assertIn("inherits the rule's variables own from", run(scenario(), rule=Scaffold(None))[1])
+    def test_a_variable_without_an_owner_is_rejected(self) -> None:
+        with self.assertRaisesRegex(consim.InputError, "would inherit the variables own from"):
+            run(scenario(), rule=Scaffold(None))
 
     def test_fedavg_as_published_has_no_note_with_plain_sgd_equal_shards_and_no_buffers(self) -> None:
         keys = scenario(weights="samples", optimizer_state="fresh", average_buffers=True)

@@ -99,8 +99,7 @@ class Shatter(unittest.TestCase):
 
     def test_recorded_random_fragments_add_up_to_the_model(self):
         ring = {"family": "ring", "nodes": 4}
-        with self.assertWarnsRegex(Warning, "random_fragments has no effect on training"):
-            sent = messages(quadratic({**SHATTER, "virtual_nodes": False}, ring, 1))
+        sent = messages(quadratic(SHATTER, ring, 1))
         self.assertEqual([np.isfinite(one).sum() for one in sent.values()], [20] * 4)
         whole = messages(quadratic({"kind": "dsgd"}, ring, 1))[0, 0]
         np.testing.assert_array_equal(np.nansum(list(sent.values()), axis=0), whole)
@@ -108,13 +107,13 @@ class Shatter(unittest.TestCase):
     def test_virtual_nodes_need_the_epidemic_graph(self):
         for topology in (COMPLETE, {**EPIDEMIC, "mixing": "lazy_metropolis"}):
             with self.assertRaisesRegex(consim.InputError, 'virtual_nodes.*"epidemic"'):
-                consim.run(quadratic(SHATTER, topology, 1))
+                consim.run(quadratic({**SHATTER, "virtual_nodes": True}, topology, 1))
 
 
 class DivShare(unittest.TestCase):
     def test_a_node_sends_what_its_link_carries(self):
         for sharing in ("none", "nic", "flows"):
-            for bandwidth, per_step in (("25 MB/s", 0.25e6), ("1 GB/s", 1e6)):
+            for bandwidth, per_step in (("25 MB/s", 0.25e6), ("1 GB/s", 3e6)):  # log₂ 8 copies
                 keys = {"cluster.network.sharing": sharing, "cluster.network.bandwidth": bandwidth}
                 result = consim.run(quadratic(DIVSHARE, COMPLETE, 200, cluster=SLOW), set=keys)
                 self.assertEqual(result.simulated_seconds, 2)
@@ -152,22 +151,11 @@ class DecoupledDiLoCo(unittest.TestCase):
             np.testing.assert_allclose(found.mean(0), expected, atol=TOLERANCE)
 
     def test_layers_are_checked(self):
-        with self.assertWarnsRegex(Warning, "also applies to embedding"):
-            train(np.ones((8, 64)), 5, 0.1, topology=COMPLETE, algorithm=RADIAL)
         with self.assertRaisesRegex(consim.InputError, '"tail" names no parameter'):
             consim.run(quadratic({**RADIAL, "plain_average_for": ["tail"]}, COMPLETE, 5))
 
 
 class AllThree(unittest.TestCase):
-    def test_a_default_that_departs_from_the_published_method_has_a_note(self):
-        for kind, topology, key in (
-            ("shatter", EPIDEMIC, "virtual_nodes"),
-            ("divshare", COMPLETE, "drop_stale"),
-            ("decoupled_diloco", COMPLETE, "radial_average"),
-        ):
-            with self.assertWarnsRegex(Warning, f"algorithm.{key} isn't given"):
-                consim.run(quadratic({"kind": kind}, topology, 30, cluster=SLOW))
-
     def test_a_resumed_run_is_bitwise_equal(self):
         cluster = {**SLOW, "jitter": {"kind": "pareto", "shape": 2}}
         churn = {"members": {"kind": "scheduled", "list": [{"node": 2, "until": 5}]}}

@@ -94,7 +94,7 @@ class Warnings(InFolder):
         for name, call in {
             "run": lambda: consim.run(RING, kernels=False),
             "threads": lambda: consim.run(RING, threads=2000, set={"run.timing_only": True}),
-            "validate": lambda: consim.validate(RING, set={"algorithm": {"kind": "local_sgd", "period": 50}}),
+            "validate": lambda: consim.validate(RING, set={"optimizer.dampening": 0.5}),
             "sweep": lambda: consim.sweep(RING, axes={"seed": [1]}, kernels=False, output_dir="sweep"),
             "export": lambda: consim.export(result, csv="", hdf5="all.h5"),
         }.items():

@@ -145,7 +145,8 @@ class IdleValues(unittest.TestCase):
     def test_a_round_may_span_equal_phases(self) -> None:
         keys = algorithm("local_sgd", period=6)
         self.assertEqual(run({**keys, "phase": [{"until": 0.5}, {}]}), run(keys))
-        self.assertIn("the phase has only 4", run({**keys, "phase": [{"until": 0.5}, algorithm("dsgd")]})[1])
+        phases = {"phase": [{"until": 0.5}, algorithm("dsgd")]}  # another algorithm ends the round after 4 steps
+        self.assertEqual(run({**keys, **phases}), run({**algorithm("local_sgd", period=4), **phases}))
 
     def test_a_run_that_ends_after_a_phase_is_judged_by_its_full_length(self) -> None:
         keys = {"phase": [{"until": 0.5}, {}], "run.end_after_phase": 0, "cluster.outages": outage("20 ms")}

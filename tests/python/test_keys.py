@@ -133,7 +133,7 @@ VALUES: dict[str, list[Any]] = {
     "algorithm[given].name": ["one"],
     "algorithm.compression": [{"kind": "top_k", "fraction": 0.5}],
     "optimizer[muon].adamw_for": [["1"]],
-    "algorithm[shatter].virtual_nodes": [True],  # false is the default behavior
+    "algorithm[shatter].virtual_nodes": [False],  # true is the default on the graph that it needs
     "algorithm[decoupled_diloco].plain_average_for": [["1"]],
     "phase": [[{"until": 0.5}, {}]],
     "phase.0.algorithm": [{"kind": "allreduce"}],
@@ -156,12 +156,22 @@ NEEDS: dict[str, dict[str, Any]] = {
         "workload.train_samples": 72,
     },
     "algorithm.optimizer_state": {"optimizer.momentum": 0.9, "cluster.clients": 8},
+    **{
+        f"algorithm[{kind}].optimizer_state": {
+            "optimizer.momentum": 0.9,
+            "cluster.clients": 8,
+            "cluster.client_state.owner": "node",  # for the algorithm's variables
+        }
+        for kind in ("gasloc", "noloco", "sparseloco")
+    },
+    "algorithm[sparseloco].average_buffers": {"batch_norm": True, "algorithm.average_over": "nodes"},
     "algorithm.drop_last": {
         "algorithm.period": None,
         "algorithm.local_epochs": 1,
         "workload.train_samples": 20,
     },
     "cluster.participants": {"cluster.clients": 8},
+    "cluster.client_state.owner": {"optimizer.momentum": 0.9, "cluster.clients": 8},
     "run.evaluate_clients": {"cluster.clients": 8, "run.evaluate_local_models": "end"},
     "algorithm.average_buffers": {"batch_norm": True},
     "cluster.network.loss.kind": {"cluster.network.loss.probability": 0.5},
@@ -252,6 +262,8 @@ CONTEXTS: dict[str, dict[str, Any]] = {
     "algorithm.quorum": SLOW_NODE,
     "algorithm.grace": {**SLOW_NODE, "algorithm.quorum": 0.5},
     "algorithm[sparseloco]": {"algorithm.period": 2, "topology.family": "complete"},
+    "algorithm[divshare].random_fragments": {"algorithm.copies": 1},  # or else each neighbor gets every fragment
+    "optimizer[muon]": {"optimizer.adamw_for": []},  # the model has only an output layer
     "algorithm[demo]": {"topology.family": "complete"},
     "algorithm[demo].average_over": {"algorithm.compression": {"k": 2}},
     "algorithm[relaysgd]": {"topology.family": "path"},

@@ -21,7 +21,7 @@ from torch.utils.data import DataLoader, TensorDataset
 import consim
 
 TICKS = 5e-6  # repeated readings of the clock differ by a microsecond each
-MESSAGE = LATENCY + 4000 / BANDWIDTH  # the time of 1000 floats
+MESSAGE = 2 * LATENCY + 4000 / BANDWIDTH  # the time of 1000 floats, with the receiver's notification
 
 
 def host_delay():
@@ -134,7 +134,7 @@ class Communication(unittest.TestCase):
                 work.wait()
             return float(x[0]), time.perf_counter()
 
-        end = 1 + LATENCY + 8000 / BANDWIDTH
+        end = 1 + 2 * LATENCY + 8000 / BANDWIDTH  # the receiver notifies the sender first
         assert_allclose(returned(body, nodes=2), [(1, end), (2, end)], atol=TICKS)
 
     def test_any_source_receives_and_polls_follow_simulated_time(self):
@@ -183,9 +183,9 @@ class Training(unittest.TestCase):
         task = {"model": model, "loss": nn.functional.cross_entropy, "test": shards[0], "threads": 1}
         for kind, script in scripts.items():
             keys = {"algorithm.kind": kind, "workload.batch_size": 8, "optimizer.learning_rate": 0.1}
+            keys["cluster.network.collective"] = "gloo"
             if kind == "allreduce":
-                keys.update({"algorithm.average": "gradients", "cluster.network.bucket": "4096 B"})
-                keys["cluster.network.collective"] = "gloo"
+                keys["cluster.network.bucket"] = "4096 B"
             expected = consim.run(scenario, set=keys, train=[TensorDataset(*one) for one in shards], **task).steps
             found = launch(script).steps
             for column in ("train_loss", "consensus_distance", "parameter_norm"):  # to float32's rounding

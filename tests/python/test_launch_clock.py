@@ -277,16 +277,6 @@ class Nccl(unittest.TestCase):
             found = value(body, 2 * gpus, keys=keys, network={**self.SLOW, "servers": {"gpus": gpus}})
             assert_allclose(found, (1 << 30) / 1e8, **CLOSE)
 
-    def test_a_note_says_when_the_plain_ring_matters(self):
-        def notes(backend, collective):
-            network = {"latency": "50 ms", "bandwidth": "10 MB/s", "collective": collective}
-            return run(lambda: dist.all_reduce(torch.ones(1 << 19)), 4, backend, network=network).notes
-
-        # With chunks of c = 0.5 MiB, the ring takes 6 (α + c/B).
-        for backend in ("nccl", "gloo"):
-            self.assertRegex(notes(backend, "ring")[0], r'is slow on this network; with "\w+", .* instead of 0.615 s')
-        self.assertEqual(notes("nccl", "pipelined_ring"), [])
-
     def test_only_the_stream_that_waits_is_held_up(self):
         def body():
             side, message, factor = torch.cuda.Stream(), torch.ones(250_000, device="cuda"), torch.ones(100, 100)

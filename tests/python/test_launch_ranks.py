@@ -209,7 +209,8 @@ class AnySource(unittest.TestCase):
             return [(dist.recv(torch.ones(0)), time.perf_counter()) for _ in range(4)]
 
         fabric = {"kind": "regions", "latency": [[1, 100], [100, 1]], "latency_unit": "ms", "placement": [0, 0, 1]}
-        result = launch(body, 3, {"network": {"sharing": "flows", "fabric": fabric}}, output__trace=True)
+        network = {"sharing": "flows", "fabric": fabric, "collective": "ring"}  # without gloo's notifications
+        result = launch(body, 3, {"network": network}, output__trace=True)
         expected = [(1, 0.011), (2, 0.011 + 0.1), (1, 0.121 + 0.001), (2, 0.122 + 0.1)]
         assert_allclose(result.summary["return_values"][0], expected, atol=1e-4)  # each send has a start time of 18 µs
 
