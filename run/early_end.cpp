@@ -6,7 +6,6 @@
 #include "run/assembly/assemble.h"
 #include "run/assembly/client_rounds.h"
 #include "run/assembly/federated.h"
-#include "run/ending.h"
 
 namespace consim::run {
 namespace {
@@ -30,6 +29,13 @@ bool branches_on_values(const PhaseParts& phase) {
 }
 
 }  // namespace
+
+std::int64_t furthest_step(const sim::Engine& engine, int nodes) {
+  std::int64_t furthest = 0;
+  for (base::NodeId id = 0; id < nodes; ++id)
+    furthest = std::max(furthest, engine.steps_behind(id));
+  return furthest;
+}
 
 EarlyEnds::EarlyEnds(const sim::StopWhen& stop_when, const Assembly& parts, sim::Engine& engine,
                      record::RunRecorder& recorder, const std::atomic<bool>* stop)

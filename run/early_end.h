@@ -24,6 +24,9 @@
 
 namespace consim::run {
 
+/// Returns the number of local steps that the fastest node has completed.
+std::int64_t furthest_step(const sim::Engine& engine, int nodes);
+
 class EarlyEnds {
  public:
   /// Keeps all references, and connects the recorder to the engine. `stop` interrupts plan().

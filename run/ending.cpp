@@ -50,13 +50,6 @@ std::vector<results::NodeRow> node_rows(const sim::Engine& engine, int nodes) {
   return rows;
 }
 
-std::int64_t furthest_step(const sim::Engine& engine, int nodes) {
-  std::int64_t furthest = 0;
-  for (base::NodeId id = 0; id < nodes; ++id)
-    furthest = std::max(furthest, engine.steps_behind(id));
-  return furthest;
-}
-
 bool is_paused(const results::ResultSummary& summary) {
   return summary.status == results::Status::kInterrupted && summary.reason == kPauseReason;
 }

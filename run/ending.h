@@ -22,8 +22,6 @@ results::Unreached unreached_of(const sim::Engine& engine);
 
 /// Returns each node's totals so far: times, bytes and steps.
 std::vector<results::NodeRow> node_rows(const sim::Engine& engine, int nodes);
-/// Returns the number of local steps that the fastest node has completed.
-std::int64_t furthest_step(const sim::Engine& engine, int nodes);
 
 /// The reason stored in the result file of a run that RunOptions::until has paused.
 inline constexpr const char* kPauseReason = "paused by --until";

@@ -175,8 +175,8 @@ def study(
         warn(note)
     stages: dict[str, sweeps.Sweep] = {}  # the last sweep of each folder
     while not stages or planned.advance():
-        source: dict[str, Any] = {"file": planned.sweep_file, "text": planned.sweep_text, "base_text": planned.base_text}
-        source["is_retimed"] = True
+        source: dict[str, Any] = {"file": planned.sweep_file, "text": planned.sweep_text, "is_retimed": True}
+        source["base_text"] = planned.base_text
         stage = {**given, "output_dir": planned.folder, "set": None, "params": None}  # the base has these keys
         with signals.deferred():
             stages[planned.folder] = sweeps.execute(stage, source, warn, planned)

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <variant>
 
-#include "run/assembly/federated.h"
-
 namespace consim::run {
 
 using namespace scenarios;
@@ -12,8 +10,11 @@ namespace {
 
 // State moves to a client's next node only when all nodes have ended their rounds.
 bool has_whole_rounds(const AlgorithmConfig& algorithm) {
+  const auto rule = rule_of(algorithm);
   return algorithm.quorum == 1 &&
-         std::ranges::none_of(all_exchanges(*rule_of(algorithm)), &sim::Exchange::delay);
+         std::ranges::none_of(sim::step_kinds(*rule), [&](const auto& kind) {
+           return std::ranges::any_of(rule->exchanges(kind), &sim::Exchange::delay);
+         });
 }
 
 bool has_stateful_optimizer(const Scenario& scenario) {

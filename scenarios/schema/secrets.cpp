@@ -32,14 +32,14 @@ constexpr std::string_view kPlacesOfSecrets = " file path dir env name ";
 
 // Splits "--hubToken", "HUB_TOKEN" and "hub.token" alike.
 std::vector<std::string> words_of_name(std::string_view name) {
-  const std::locale& plain = std::locale::classic();
   std::vector<std::string> words = {"", ""};  // so that the last two exist
   for (std::size_t i = 0; i < name.size(); ++i) {
-    if (!std::isalpha(name[i], plain)) continue;
-    if (i == 0 || !std::isalpha(name[i - 1], plain) ||
-        (std::isupper(name[i], plain) && std::islower(name[i - 1], plain)))
+    if (!std::isalpha(name[i], std::locale::classic())) continue;
+    if (i == 0 || !std::isalpha(name[i - 1], std::locale::classic()) ||
+        (std::isupper(name[i], std::locale::classic()) &&
+         std::islower(name[i - 1], std::locale::classic())))
       words.emplace_back();
-    words.back() += std::tolower(name[i], plain);
+    words.back() += std::tolower(name[i], std::locale::classic());
   }
   return words;
 }

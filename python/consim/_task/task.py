@@ -6,7 +6,6 @@ import dataclasses
 import functools
 from typing import Any
 
-import numpy
 import torch
 from torch import nn
 
