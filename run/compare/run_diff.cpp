@@ -22,7 +22,7 @@ scenarios::Scenario scenario_to_compare(const std::string& file, const Notify& n
   std::vector<std::string> notes;
   scenarios::Scenario scenario = scenarios::load_scenario(file, {}, &notes);
   std::ranges::for_each(notes, note);
-  return scenario;
+  return as_single_run(scenario);
 }
 
 // Each line has a name, followed by its value in each of the two runs.

@@ -39,7 +39,8 @@ class Algorithms(program.ProgramTest):
             output = self.folder / f"{algorithm}.h5"
             self.run_ok("run", self.scenario(text), "--set", f"algorithm.kind={algorithm}", "--set", "run.epochs=2",
                         *(("--set", "algorithm.order=combine_then_adapt") if algorithm == "dsgd" else ()),
-                        "--set", 'cluster.network={ latency = "1 ms", bandwidth = "1000 GB/s" }', "-o", output)
+                        "--set", 'cluster.network={ latency = "1 ms", bandwidth = "1000 GB/s", collective = "ring" }',
+                        "-o", output)
             with h5py.File(output) as file:
                 # A step more, since the first messages and the last gradients have nothing to travel beside.
                 self.assertAlmostEqual(file.attrs["simulated_seconds"], 0.1, delta=0.002)
@@ -52,7 +53,7 @@ nodes = 8
 [cluster]
 step_time = "10 ms"
 message_size = "8 MB"
-network = { latency = "1 ms", bandwidth = "1 GB/s" }
+network = { latency = "1 ms", bandwidth = "1 GB/s", collective = "ring" }
 [workload]
 dataset = "quadratic"
 [run]
@@ -65,17 +66,19 @@ timing_only = true
             return file.attrs["simulated_seconds"]
 
     def test_averages_that_come_later_are_hidden_behind_computing(self):
-        steps, period = 23, 4
-        average = (self.seconds(f'kind = "diloco", period = {period}') - steps * 0.01) / (1 + steps // period)
+        steps, period, rounds = 23, 4, 6  # the last step ends a round of three
+        average = (self.seconds(f'kind = "diloco", period = {period}') - steps * 0.01) / (1 + rounds)
         self.assertGreater(average, 0.01)  # more than a step, and less than the next three
         streaming = f'kind = "streaming_diloco", parts = 1, period = {period}, delay = '
-        self.assertAlmostEqual(self.seconds(streaming + "3"), average + steps * 0.01, places=9)  # as written: in ns
+        # The first and the last average aren't hidden. The one before the last is due after two steps, before the last step.
+        waiting = 2 * average + (average - 2 * 0.01)
+        self.assertAlmostEqual(self.seconds(streaming + "3"), waiting + steps * 0.01, places=9)  # as written: in ns
         # With an average in each step, they follow one another. Each is of 40 kB, on a ring of 8.
         always = 'kind = "streaming_diloco", parts = 200, period = 1, delay = 100'
         self.assertAlmostEqual(self.seconds(always), average + 0.01 + steps * 14 * 0.001005, places=9)
         # A quarter of the model is sent in less time, which is latency and the quarter.
         parts = 'kind = "streaming_diloco", parts = 4, period = 4, delay = 0'
-        quarter = (self.seconds(parts) - average - steps * 0.01) / (steps // period)
+        quarter = (self.seconds(parts) - average - steps * 0.01) / rounds
         latency = 14 * 0.001  # of a ring of 8
         self.assertAlmostEqual(quarter - latency, (average - latency) / 4, places=9)
 

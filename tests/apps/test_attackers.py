@@ -10,6 +10,7 @@ from program import h5py, numpy
 
 NODES, EVIL = 6, 2
 HONEST = [i for i in range(NODES) if i != EVIL]
+APART = f"topology={{family='erdos_renyi',nodes={NODES},probability=0}}"
 PULL = f"""
 schema = 1
 [topology]
@@ -71,12 +72,7 @@ class Attackers(program.ProgramTest):
         self.result("plain")
         x = {i: self.sent("plain", i) for i in range(1, NODES)}
         plain, start = x[EVIL], self.result("start", "optimizer.learning_rate=0") and self.sent("start", EVIL)
-        others = numpy.array(
-            [
-                self.models(self.result("still", "algorithm={kind='local_sgd',period=100}", "run.steps=1"))[0][i]
-                for i in HONEST
-            ]
-        )
+        others = self.models(self.result("still", APART, "run.steps=1"))[0][HONEST]
         expected = {
             "flipped_signs',scale=2": -2 * plain,
             "old": start,
@@ -110,7 +106,7 @@ class Attackers(program.ProgramTest):
     def test_a_trimmed_mean_keeps_the_others_together(self):
         """Of six numbers without the largest and the smallest, the rest lies between honest ones."""
         still = ["optimizer.learning_rate=0", "run.steps=1"]
-        start, _, _ = self.models(self.result("start", "algorithm={kind='local_sgd',period=100}", *still))
+        start, _, _ = self.models(self.result("start", APART, *still))
         low, high = start[HONEST].min(axis=0), start[HONEST].max(axis=0)
         attack = f"cluster.attackers={{kind='flipped_signs',scale=1000,nodes=[{EVIL}]}}"
         inside = []
@@ -122,7 +118,7 @@ class Attackers(program.ProgramTest):
 
     def test_of_models_in_pieces_only_these_are_recorded(self):
         self.result("whole", "run.steps=1")
-        self.result("pieces", "algorithm={kind='shatter',pieces=2}", "run.steps=1")
+        self.result("pieces", "algorithm={kind='shatter',pieces=2,random_fragments=false}", "run.steps=1")
         for number, part in ((0, slice(0, 2)), (1, slice(2, 4))):
             found = numpy.load(self.folder / "pieces.messages" / "3-0" / f"000000-{number}.npy")[0]
             numpy.testing.assert_array_equal(found, self.sent("whole", 3)[part])
@@ -162,8 +158,7 @@ class Attackers(program.ProgramTest):
             self.run_ok(
                 "run",
                 self.scenario(f"""schema = 1
-topology = {{ family = "complete", nodes = 2 }}
-algorithm = {{ kind = "local_sgd", period = 100 }}
+topology = {{ family = "erdos_renyi", nodes = 2, probability = 0 }}
 workload = {{ dataset = "arrays", file = "{self.folder}/{name}.npz", batch_size = 8, model = "mlp" }}
 run = {{ steps = 5 }}
 output = {{ models = "all" }}
@@ -188,7 +183,7 @@ output = {{ models = "all" }}
     def test_control_gossips_until_the_honest_nodes_meet_the_target(self):
         """Replays D-SGD on a ring, where the Byzantine node sends its negated parameters in every round."""
         ring = ["topology.family=ring", "output.messages=[]", "run.steps=6"]
-        still = ["algorithm={kind='local_sgd',period=100}", "optimizer.learning_rate=0"]
+        still = [APART, "optimizer.learning_rate=0"]
         with h5py.File(self.result("start", *ring, *still)) as file:
             start, minima = file["node_models/x"][:, :, 0], file["node_models/optimum"][()]
         attack = f"cluster.attackers={{kind='sign_flipping',nodes=[{EVIL}]}}"

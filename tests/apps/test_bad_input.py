@@ -142,7 +142,7 @@ class BadInput(program.ProgramTest):
     TIMING = ('schema = 1\n[topology]\nfamily = "ring"\nnodes = 4\n[workload]\n'
               'dataset = "quadratic"\n[cluster]\nstep_time = "1000 h"\nmessage_size = "0 B"\n'
               '[run]\nsteps = 2000\ntiming_only = true\n[cluster.network]\n'
-              'latency = "0 s"\nbandwidth = "1e9 GB/s"\n')
+              'latency = "0 s"\nbandwidth = "1e9 GB/s"\ncollective = "ring"\n')
 
     def test_numbers_too_large_for_a_run(self):
         path, output = self.scenario(self.TIMING), self.folder / "run.h5"

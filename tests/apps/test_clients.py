@@ -20,7 +20,7 @@ nodes = 4
 [cluster]
 step_time = "1 ms"
 message_size = "1 MB"
-network = {{ latency = "2 ms", bandwidth = "1 GB/s" }}
+network = {{ latency = "2 ms", bandwidth = "1 GB/s", collective = "ring" }}
 [workload]
 dataset = "quadratic"
 dimension = 3

@@ -15,7 +15,7 @@ algorithm = { kind = "allreduce" }
 run = { steps = 1, timing_only = true }
 cluster.step_time = "1 ms"
 cluster.message_size = "8 MB"
-cluster.network = { latency = "20 ms", bandwidth = "100 MB/s" }
+cluster.network = { latency = "20 ms", bandwidth = "100 MB/s", collective = "ring" }
 """
 GOSSIP = "algorithm.kind=dsgd"
 STORE = {"fabric": "{kind='store'}", "upload": "10 MB/s"}

@@ -21,7 +21,9 @@ from test_json import documented, keys, valid
 
 BASE = """
 topology = { family = "ring", nodes = 8 }
-cluster = { step_time = "10 ms", message_size = "1 MB", network = { latency = "10 ms", bandwidth = "1 GB/s" } }
+cluster.step_time = "10 ms"
+cluster.message_size = "1 MB"
+cluster.network = { latency = "10 ms", bandwidth = "1 GB/s", collective = "fastest" }
 workload = { dataset = "quadratic", dimension = 64, noise = 1.0, initial = 3.0 }
 optimizer.learning_rate = { peak = 0.05, warmup_steps = 5, decay_at = [0.5] }
 run = { steps = 40 }
@@ -67,7 +69,6 @@ class CompareTest(program.ProgramTest):
             "run.steps": row["steps"],
             "optimizer.learning_rate.peak": row["learning_rate"],
             "optimizer.learning_rate.warmup_steps": int(5 * row["steps"] / 40 + 0.5),
-            "cluster.network.collective": "fastest",
         }
         return self.alone(self.folder / "base.toml", *(f"--set={key}={one}" for key, one in changes.items()), *more)
 
@@ -193,13 +194,14 @@ class Verdicts(CompareTest):
         server = ("--set=cluster.network.server_bandwidth='1 GB/s'", "--seeds", 2, "--lengths", 1, "--rates", 0.2)
         self.assertEqual(self.compare({"a": ddp}, *slow, *server)["all_reduce"], "server")  # it allows no buckets
 
-    def test_the_all_reduce_is_the_fastest_unless_it_is_named(self):
-        for folder, more, expected in (("a", "", "butterfly"), ("b", ",collective='ring'", "ring")):
+    def test_the_all_reduce_is_nccls_unless_it_is_named(self):
+        for folder, more, expected in (("a", "", "nccl"), ("b", ",collective='fastest'", "butterfly")):
             table = f"--set=cluster.network={{latency='10 ms',bandwidth='1 GB/s'{more}}}"
             answer = self.compare(
                 {"ddp": "{kind='allreduce'}"}, table, "--seeds=2", "--lengths=1", "--rates=0.2", folder=folder
             )
             self.assertEqual(answer["all_reduce"], expected)
+            self.assert_rows_are_runs(answer, {"ddp": "{kind='allreduce'}"}, table)
 
     def test_a_rate_at_the_edge_of_its_grid_is_flagged(self):
         answer = self.compare({"local": METHODS["local"]}, "--seeds", 2, "--lengths", 1, "--rates", "0.001,0.002")

@@ -18,7 +18,7 @@ run = {{ steps = {STEPS}, timing_only = true }}
 [cluster]
 step_time = "10 ms"
 message_size = "1 MB"
-network = {{ latency = "2 ms", bandwidth = "1 GB/s", sharing = "none" }}
+network = {{ latency = "2 ms", bandwidth = "1 GB/s", sharing = "none", collective = "ring" }}
 """
 FLOWS, ALL_REDUCE, TRAINS = "cluster.network.sharing=flows", "algorithm.kind=allreduce", "run.timing_only=false"
 PLACEMENT = ["eu", "us", "asia", "us", "asia", "eu", "eu", "asia", "us", "eu", "us", "asia"]
@@ -265,7 +265,7 @@ class Sites(Runs):
             family = one["topology"].partition(":")[0]
             keys = [f'topology={{family="{family}",nodes=12}}', f"cluster.network.hosts={one['hosts'] or []}"]
             if family == "all-reduce":
-                keys = [ALL_REDUCE, "cluster.network.collective=fastest", keys[1]]
+                keys = [ALL_REDUCE, keys[1]]
             times.append(self.simulate(*keys, f"run.steps={one['steps']}", text=SITES))
         self.assertEqual(times, [one["best_seconds"] for one in ranking])
         self.assertEqual(times, sorted(times))

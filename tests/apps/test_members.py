@@ -13,7 +13,7 @@ LATE = "cluster.members={kind='given',list=[{node=5,from=8},{node=0,until=12}]}"
 class Members(program.ProgramTest):
     def result(self, *settings):
         output = self.folder / "a.h5"
-        words = [word for setting in settings for word in ("--set", setting)]
+        words = [word for setting in ("cluster.network.collective=ring", *settings) for word in ("--set", setting)]
         self.run_ok("run", self.scenario(program.TIMED), "-o", output, "--overwrite", *words)
         with h5py.File(output) as file:
             return {
@@ -31,7 +31,7 @@ class Members(program.ProgramTest):
 
     def test_a_newcomer_gets_its_parameters_although_most_messages_are_dropped(self):
         """Without gradients or gossip, node 5 ends with the initial parameters of its sponsor, node 0."""
-        still = ("optimizer.learning_rate=0", "algorithm={kind='local_sgd',period=100}")
+        still = ("optimizer.learning_rate=0", "topology={family='erdos_renyi',nodes=6,probability=0}")
         resent = 0
         for kind, seed in itertools.product(("messages", "links"), (1, 2)):
             loss = f"cluster.network.loss={{kind='{kind}',probability=0.9,timeout='1 s'}}"
@@ -66,11 +66,12 @@ class Members(program.ProgramTest):
         numpy.testing.assert_allclose(found["mean"], found["x"][1:].mean(axis=0), rtol=0, atol=1e-14)
 
     def test_all_reduces_are_among_members(self):
-        """A ring of n nodes takes 2 (n − 1)(α + c/B), c = ⌈m/n⌉."""
-        found = self.result(LATE, "algorithm.kind=allreduce")
+        """A ring of n nodes takes 2 (n − 1)(α + c/B), c = ⌈m/n⌉. DDP starts again whenever the members change."""
         average = {n: 2 * (n - 1) * (0.002 + -(-(10**6) // n) / 1e9) for n in (5, 6)}
         expected = STEPS * 0.01 + 16 * average[5] + 4 * average[6] + 0.003
-        self.assertAlmostEqual(found["seconds"], expected, delta=2e-7)  # some 200 parts are rounded to nanoseconds
+        for averaged, starts in (("parameters", 0), ("gradients", average[6] + average[5])):
+            found = self.result(LATE, f"algorithm={{kind='allreduce',average='{averaged}'}}")
+            self.assertAlmostEqual(found["seconds"], expected + starts, delta=2e-7)  # some 200 parts are rounded to nanoseconds
 
     def test_with_momentum_that_all_share_newcomers_stay_with_the_others(self):
         for kind in ("diloco", "slowmo", "streaming_diloco"):

@@ -33,7 +33,7 @@ model = { name = "mlp", hidden = [1400, 1400] }
 """
 MANY = """
 topology = { family = "ring", nodes = 4 }
-cluster = { step_time = "10 ms", message_size = "1 MB" }
+cluster = { step_time = "10 ms", message_size = "1 MB", network.collective = "ring" }
 workload = { dataset = "quadratic", dimension = 1 }
 algorithm.kind = "local_sgd"
 run = { steps = 1, timing_only = true }
