@@ -208,9 +208,7 @@ class Updates(Case):
             x = x - mean
         compression = {"kind": "chunked_top_k", "fraction": 8 / 256, "two_bits": False}
         algorithm = {"kind": "sparseloco", "period": 2, "compression": compression}
-        self.assert_close(train(minima, 6, algorithm={**algorithm, "average_over": "senders"}), x)
-        with self.assertWarnsRegex(Warning, "average_over"):
-            train(minima, 2, algorithm=algorithm)
+        self.assert_close(train(minima, 6, algorithm=algorithm), x)
 
     def test_demo_averages_coefficients_over_senders(self) -> None:
         minima, x, residual = normal(8, 64), np.zeros(64), np.zeros((8, 64))

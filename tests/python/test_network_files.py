@@ -30,6 +30,7 @@ class InFolder(unittest.TestCase):
 
     def step(self, fabric: dict[str, Any], nodes: int = 3, family: str = "ring", **network: Any) -> tuple[float, str]:
         """Returns the time to exchange messages of 1 MB once, and the notes."""
+        network = {"collective": "ring", **network}  # so that a send costs nothing beyond its link's time
         scenario = {
             "topology": {"family": family, "nodes": nodes},
             "workload": {"dataset": "quadratic"},

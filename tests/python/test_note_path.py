@@ -12,8 +12,8 @@ import warnings
 import consim
 
 SCENARIO = {"topology": {"family": "ring", "nodes": 4}, "workload": {"dataset": "quadratic"}, "run": {"steps": 6}}
-# The period is longer than the run, which deserves a note.
-NOTED = {**SCENARIO, "algorithm": {"kind": "local_sgd", "period": 50}}
+# The interval is longer than the run, which deserves a note.
+NOTED = {**SCENARIO, "run": {"steps": 6, "record_every_steps": 50}}
 
 
 @contextlib.contextmanager
@@ -152,7 +152,7 @@ class Options(InFolder):
                 with self.subTest(name), recorded() as caught:
                     how = {"output_dir": self.folder / name, "executor": executor, "callbacks": [callback]}
                     consim.sweep(NOTED, axes={"seed": [1]}, **how)
-                    self.assertEqual(sum("algorithm.period" in text for text in texts(caught)), 1, texts(caught))
+                    self.assertEqual(sum("record_every_steps" in text for text in texts(caught)), 1, texts(caught))
                     self.assertIn("ZeroDivisionError", texts(caught)[-1])
 
     def test_a_sweep_names_an_argument_that_none_of_its_runs_uses(self):

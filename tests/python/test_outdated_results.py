@@ -17,7 +17,7 @@ SCENARIO = {
     "cluster": {"step_time": "1 ms", "network": {"collective": "ring", "bucket": "0 B"}},
     "run": {"steps": 5},
 }
-ARMS = {"gossip": {}, "exact": {"algorithm": {"kind": "allreduce"}}}
+ARMS = {"gossip": {}, "exact": {"algorithm": {"kind": "allreduce", "average": "parameters"}}}
 
 
 def contents():

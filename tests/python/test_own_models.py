@@ -361,7 +361,7 @@ class Attributes(unittest.TestCase):
                 repeated = run(step=step, optimizer=optimizer)
             assert_same_bits(self, [run(step=step, optimizer=optimizer), repeated])
 
-    def test_average_buffers_covers_a_running_attribute(self):
+    def test_average_buffers_leaves_a_running_attribute_alone(self):
         seen = {}
 
         def step(model, batch, context):
@@ -373,7 +373,7 @@ class Attributes(unittest.TestCase):
         model = nn.Linear(8, 3)
         model.total = torch.zeros(())
         run(model=model, step=step, set={"algorithm": {"kind": "fedavg", "period": 2, "average_buffers": True}})
-        self.assertEqual([[seen[at, node] for node in range(NODES)] for at in (2, 3)], [[4, 4, 4], [5, 6, 7]])
+        self.assertEqual([[seen[at, node] for node in range(NODES)] for at in (2, 3)], [[2, 4, 6], [3, 6, 9]])
 
     def test_the_batches_of_an_evaluation_share_a_copy(self):
         case, counts = idioms.build("anchor", "keeps_activations"), []

@@ -9,7 +9,11 @@ import torch.nn.functional as F
 from federation import COHORTS, SIZES, Average, assert_state, batches_of, mean, run, trained
 from torch import nn
 
+import consim
+
 torch.manual_seed(0)
+# With these keys, only the ownership of state can raise a run's numerics version to 14 or more.
+UNCORRECTED = {"cluster.network.collective": "ring", "run.evaluate_local_models": "never"}
 
 
 class Net(nn.Module):
@@ -68,20 +72,19 @@ class Ownership(unittest.TestCase):
         for start, owner, averages in itertools.product((0, 2), ("client", "node"), (False, True)):
             with self.subTest(start=start, owner=owner, averages=averages):
                 model = Net(start)
-                result = run(keys_for(owner, averages), model=model, step=step)
+                result = run({**keys_for(owner, averages), **UNCORRECTED}, model=model, step=step)
                 assert_state(result.state_dict(), loop(model, batches, owner, averages))
                 self.assertNotIn("attributes", "\n".join(result.notes))
-                self.assertEqual(result.attributes["numerics_version"] == 14, averages or owner == "client")
+                version = result.attributes["numerics_version"]
+                self.assertEqual((version == 17, version >= 14), (averages, averages or owner == "client"))
 
-    def test_undeclared_attributes_are_named(self):
+    def test_undeclared_attributes_follow_their_client(self):
+        batches = batches_of()
         for start, averages in itertools.product((0, 2), (False, True)):
             with self.subTest(start=start, averages=averages):
-                notes = run(keys_for(None, averages), model=Net(start), step=step).notes
-                inherited = "\n".join(one for one in notes if "inherits the model's attributes" in one)
-                self.assertIn("teacher.0.weight", inherited)
-                self.assertNotIn("level", inherited)
-                averaged = "\n".join(one for one in notes if "averages the attributes" in one)
-                self.assertIn("drift", averaged if averages and start == 0 else inherited)
+                model = Net(start)
+                result = run(keys_for(None, averages), model=model, step=step)
+                assert_state(result.state_dict(), loop(model, batches, "client", averages))
 
     def test_frozen_parts_are_not_sent(self):
         sent = {}
@@ -103,7 +106,7 @@ class Ownership(unittest.TestCase):
         found = run(keys_for(None, True), model=model).state_dict()
         assert_state(found, {key: one for key, one in server.state_dict().items() if "num_batches" not in key})
 
-    def test_a_frozen_buffer_that_changes_late_is_named(self):
+    def test_a_frozen_buffer_that_changes_late_and_cannot_follow_its_client_is_rejected(self):
         def step(model, batch, context):
             if model.training and context.round > 1:
                 model.teacher.running_mean += 1
@@ -111,5 +114,5 @@ class Ownership(unittest.TestCase):
             return nn.functional.cross_entropy(model.net(batch[0]), batch[1])
 
         model = nn.ModuleDict({"net": nn.Linear(4, 3), "teacher": nn.BatchNorm1d(4).requires_grad_(False).eval()})
-        notes = "\n".join(run(model=model, step=step, rule=Average).notes)
-        self.assertIn("inherits the model's attributes teacher.running_mean from", notes)
+        with self.assertRaisesRegex(consim.InputError, "inherit the model's attributes teacher.running_mean from"):
+            run({"algorithm.kind": "fedavg", "algorithm.quorum": 0.5}, model=model, step=step)

@@ -22,12 +22,12 @@ TIMED = {
     "cluster": {
         "step_time": "1 ms",
         "message_size": "1 MB",
-        "network": {"latency": "50 us", "bandwidth": "1 GB/s", "sharing": "none"},
+        "network": {"latency": "50 us", "bandwidth": "1 GB/s", "sharing": "none", "collective": "ring"},
     },
     "workload": {"dataset": "quadratic"},
     "run": {"steps": 3},
 }
-ALL_REDUCE = {"algorithm.kind": "allreduce"}
+ALL_REDUCE = {"algorithm": {"kind": "allreduce", "average": "parameters"}}
 
 
 def task() -> dict[str, Any]:
@@ -108,8 +108,7 @@ class Calibrate(Strict):
         self.assertEqual(list(found.measurements["topology.nodes"]), [2, 4, 8, 16])
         # Fitted values have four digits.
         numpy.testing.assert_allclose(1e3 * found.measurements.simulated_seconds, frame["step time (ms)"], rtol=1e-3)
-        with self.assertWarnsRegex(UserWarning, "is slow on this network"):
-            self.assertAlmostEqual(1e3 * consim.run(found.scenario).simulated_seconds / 3, frame.iloc[2, 1], places=3)
+        self.assertAlmostEqual(1e3 * consim.run(found.scenario).simulated_seconds / 3, frame.iloc[2, 1], places=3)
 
     def test_a_custom_model_gives_its_step_time_and_message_size(self) -> None:
         nodes = [3, 4]

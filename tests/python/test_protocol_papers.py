@@ -38,7 +38,7 @@ def run(name, **arguments):
     rule, topology, nodes, _ = PAPERS[name]
     model = torch.nn.Linear(3, 2)
     torch.nn.utils.vector_to_parameters(START.clone(), model.parameters())
-    network = {"sharing": "none", "latency": f"{LATENCY} ns", "bandwidth": "1 GB/s"}
+    network = {"sharing": "none", "latency": f"{LATENCY} ns", "bandwidth": "1 GB/s", "collective": "ring"}
     scenario = {
         "topology": topology,
         "cluster": {"step_time": [f"{one} ns" for one in STEP_TIMES[:nodes]], "network": network},

@@ -16,7 +16,10 @@ SIZE, LATENCY, STEP = 8 * 16, 1e-3, 1e-2  # a model of 16 doubles; a byte takes 
 SCENARIO = {
     "topology": {"family": "ring", "nodes": 4},
     "workload": {"dataset": "quadratic", "dimension": 16, "heterogeneity": 1.0},
-    "cluster": {"step_time": "10 ms", "network": {"sharing": "none", "latency": "1 ms", "bandwidth": "1 GB/s"}},
+    "cluster": {
+        "step_time": "10 ms",
+        "network": {"sharing": "none", "latency": "1 ms", "bandwidth": "1 GB/s", "collective": "ring"},
+    },
     "run": {"steps": 20},
 }
 UNEVEN = {
@@ -24,6 +27,7 @@ UNEVEN = {
     "cluster.step_time": ["10 ms", "3 ms", "25 ms", "7 ms", "11 ms", "4 ms"],
     "cluster.jitter": {"kind": "pareto", "shape": 3},
     "cluster.network.sharing": "nic",
+    "cluster.network.collective": "nccl",
     "cluster.message_size": "2 MB",
     "optimizer.momentum": 0.5,
     "run.steps": 40,

@@ -23,6 +23,7 @@ PLAIN = GRID.format("ms", *"abc", 0)
 
 def scenario(nodes=2, **fabric):
     network = {"sharing": "flows", "bandwidth": "1 GB/s", "port": "1 GB/s", "fabric": {"kind": "regions", **fabric}}
+    network["collective"] = "ring"  # so that a send costs nothing beyond its link's time
     return {
         "topology": {"family": "ring", "nodes": nodes},
         "workload": {"dataset": "quadratic"},

@@ -57,14 +57,12 @@ class SameProtocol(unittest.TestCase):
             {},
             PUBLISHED,
             {**PUBLISHED, **period, "cluster.participants": None},
-            {**period, "algorithm.weights": None},
+            {**period, "algorithm.weights": "uniform"},
             {"algorithm.optimizer_state": "client", "optimizer.momentum": 0.9, "algorithm.drop_last": True},
         ):
             expected = run({**keys, "algorithm.kind": "fedavg"}, model=NORMED)
             exact = {**keys, "algorithm.kind": "local_sgd", "algorithm.exact": True}
-            others = [run(keys, model=NORMED, rule=Average)]
-            others += [] if keys.get("algorithm.weights", "") is None else [run(exact, model=NORMED)]
-            for found in others:
+            for found in (run(keys, model=NORMED, rule=Average), run(exact, model=NORMED)):
                 with self.subTest(keys):
                     torch.testing.assert_close(found.state_dict(), expected.state_dict(), rtol=0, atol=0)
                     for column in ("simulated_time", "bytes_sent", "train_loss"):
@@ -142,23 +140,22 @@ class SameProtocol(unittest.TestCase):
         with self.assertRaisesRegex(consim.InputError, "local_epochs.*unless `periodic`"):
             run(rule=consim.Rule)
 
-    def test_what_passes_between_clients_has_a_note(self):
+    def test_no_optimizer_or_variable_passes_between_clients(self):
         class Periodic(Average):
             period = 3
 
         sampled = {"cluster.clients": 8, "optimizer.momentum": 0.5, "run.steps": 6}
-        for keys, arguments, note in (
-            ({}, {"rule": Periodic}, "algorithm.optimizer_state: a sampled client inherits"),
-            ({"algorithm.kind": "diloco"}, {}, "algorithm.optimizer_state: a sampled client inherits"),
-            ({}, {}, "inherits another client's optimizer state"),
-            ({"algorithm.kind": "gradient_tracking"}, {}, "inherits the algorithm's variables"),
-            ({"algorithm.period": 2}, {"rule": Periodic}, "replaces the rule's own period of 3"),
-        ):
-            with self.subTest(note):
-                self.assertIn(note, "\n".join(quadratic({**sampled, **keys}, **arguments).notes))
-        fresh = {**sampled, "algorithm": {"kind": "diloco", "period": 2, "optimizer_state": "fresh"}}
-        self.assertNotIn("inherits", "\n".join(quadratic(fresh).notes))
-        self.assertIn("inherits the buffer 0.running_mean", "\n".join(run(model=NORMED, rule=Average).notes))
+        for keys, arguments in (({}, {"rule": Periodic}), ({"algorithm": {"kind": "diloco", "period": 2}}, {})):
+            default, client, node = (
+                quadratic({**sampled, **keys, **state}, **arguments).summary["trajectory_hash"]
+                for state in ({}, {"algorithm.optimizer_state": "client"}, {"algorithm.optimizer_state": "node"})
+            )
+            self.assertEqual(default, client)
+            self.assertNotEqual(default, node)
+        with self.assertRaisesRegex(consim.InputError, "would inherit the variables tracker"):
+            quadratic({**sampled, "algorithm.kind": "gradient_tracking"})
+        notes = quadratic({**sampled, "algorithm.period": 2}, rule=Periodic).notes
+        self.assertIn("replaces the rule's own period of 3", "\n".join(notes))
 
     def test_a_key_does_not_average_the_models_that_a_rule_keeps_apart(self):
         class Halfway(Average):

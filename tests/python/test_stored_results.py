@@ -164,15 +164,15 @@ class StoredResults(unittest.TestCase):
 
     def test_a_result_stores_the_warnings_of_the_engine_the_learner_and_the_package(self):
         data = torch.eye(8).repeat(4, 1), torch.arange(32) % 2
-        keys = {"workload": {"batch_size": 2, "train_samples": 99}, "algorithm": {"kind": "local_sgd", "period": 9}}
+        keys = {"workload": {"batch_size": 2, "train_samples": 99}, "run": {"steps": 6, "record_every_steps": 9}}
         model = torch.nn.Sequential(torch.nn.Sequential(torch.nn.Linear(8, 2)).eval(), torch.nn.Tanh())
         task = {"model": model, "loss": torch.nn.functional.cross_entropy, "train": data, "test": data}
         _, warned = with_warnings(consim.run, {**RING, **keys}, **task, output="a.h5")
-        for topic in ("algorithm.period", "train_samples", "evaluation mode"):
+        for topic in ("run.record_every_steps", "train_samples", "evaluation mode"):
             self.assertIn(topic, " ".join(warned))
         result = consim.open_result("a.h5")
         self.assertCountEqual(result.notes, warned)
-        self.assertIn("algorithm.period", result._repr_html_())
+        self.assertIn("run.record_every_steps", result._repr_html_())
 
     def test_node_names_that_differ_only_in_letter_case_get_a_note(self):
         pathlib.Path("g.txt").write_text("Bern,Rome\nRome,Oslo\nOslo,bern\n")
@@ -180,9 +180,9 @@ class StoredResults(unittest.TestCase):
         self.assertIn('"Bern" and "bern" are different nodes', " ".join(result.notes))
 
     def test_a_sweep_repeats_the_notes_of_reused_results(self):
-        scenario = {**QUADRATIC, "algorithm": {"kind": "local_sgd", "period": 9}}
+        scenario = {**QUADRATIC, "run": {"steps": 6, "record_every_steps": 9}}
         first, again = (with_warnings(consim.sweep, scenario, axes={"seed": [1]}, output_dir="a")[1] for _ in range(2))
-        self.assertIn("algorithm.period", first[0])
+        self.assertIn("run.record_every_steps", first[0])
         self.assertEqual(again, first)
 
     def test_notes_that_do_not_fit_are_announced(self):

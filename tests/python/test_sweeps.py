@@ -167,20 +167,19 @@ class Sweeps(InFolder):
             self.assertEqual(result.attributes["trajectory_hash"], expected, name)
 
     def test_each_note_of_the_runs_is_one_warning(self):
-        scenario = {**QUADRATIC, "algorithm": {"kind": "local_sgd"}}
-        axes = {"algorithm.period": [2, 50, 60], "seed": [1, 2]}  # the last two periods are longer than the run
+        axes = {"run.record_every_steps": [2, 50, 60], "seed": [1, 2]}  # the last two are longer than the run
         with pool() as executor:
             for folder, one in (("here", None), ("pool", executor), ("here", None)):  # the last one reuses results
                 with warned() as found:
-                    done = consim.sweep(scenario, axes=axes, output_dir=folder, executor=one, threads=1)
+                    done = consim.sweep(QUADRATIC, axes=axes, output_dir=folder, executor=one, threads=1)
                 stored = {name: result.notes for name, result in done.results.items()}
                 self.assertEqual([len(notes) for notes in stored.values()], [0, 0, 1, 1, 1, 1])
                 self.assertEqual(len(found), 2, found)
                 self.assertTrue(found[1].endswith("each of " + "; ".join(list(stored)[2:])), found)
                 self.assertIn(found[0], [f"{note} (first in the run {n})" for n in stored for note in stored[n]])
-        with warnings.catch_warnings(), self.assertRaisesRegex(consim.ConsimWarning, "^algorithm.period"):
+        with warnings.catch_warnings(), self.assertRaisesRegex(consim.ConsimWarning, "^run.record_every_steps"):
             warnings.simplefilter("error", consim.ConsimWarning)
-            consim.sweep(scenario, axes=axes, output_dir="strict")
+            consim.sweep(QUADRATIC, axes=axes, output_dir="strict")
 
     def test_only_numbers_make_no_difference_between_the_notes_of_two_runs(self):
         notes = consim._engine.SweepNotes()
