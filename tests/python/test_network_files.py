@@ -219,7 +219,7 @@ class Regions(InFolder):
     def test_notes(self) -> None:
         self.assertIn("opposite direction", self.check(0.006, 2, latency=[[0, "5 ms"], ["", 0]]))
         self.assertIn("latency_unit has no effect", self.check(0.006, 2, latency=[["5 ms"]], latency_unit="s"))
-        self.assertIn("exceed", self.check(0.006, 2, latency=[["5 ms"]], bandwidth=[["9 GB/s"]]))
+        self.assertEqual(self.check(0.006, 2, latency=[["5 ms"]], bandwidth=[["9 GB/s"]]), "")  # the given link caps it
 
     def test_errors_name_the_cause(self) -> None:
         one = [["1 ms"]]

@@ -2,6 +2,7 @@
 
 The loops train in double precision on whole shards, and a message of m bytes takes LATENCY + m nanoseconds. consim
 trains in single precision for about 100 updates, so its parameters may differ by about 1e-6. Time and bytes are exact.
+No port is shared, so a message counts when it arrives.
 """
 
 import collections
@@ -69,8 +70,11 @@ class Loop:
         heapq.heappush(self.queue, (self.now + delay, next(self.order), call))
 
     def send(self, size, *call):
+        self.after(LATENCY + size, self.arrive, size, *call)
+
+    def arrive(self, size, function, *arguments):
         self.bytes += size
-        self.after(LATENCY + size, *call)
+        function(*arguments)
 
     def step(self, node, then):
         self.after(STEP_TIMES[node], then, node)
@@ -224,17 +228,14 @@ def morph(nodes=6, period=3, beta=2.0):
         informed = [max(trained[j] + (j != i) * (LATENCY + 16) for j in range(nodes)) for i in range(nodes)]
         sizes = [BYTES + 16 * len(one) for one in similar]
         begin = [max(informed[i], *(informed[j] + LATENCY + sizes[j] for j in senders[i])) for i in range(nodes)]
-        events += [(time, 16 * (nodes - 1)) for time in trained]
+        events += [(time, 16) for time in trained] * (nodes - 1)
         events += [(informed[j], sizes[j]) for i in range(nodes) for j in senders[i]]
         if step == STEPS - 1:  # the run ends with the slowest gradient, which is before any model is sent
             break
         x = [sum(x[j] for j in [i, *senders[i]]) / (1 + len(senders[i])) for i in range(nodes)]
     loop = Loop(nodes)
     loop.now = max(trained)
-    loop.bytes = sum(size for time, size in events if time <= loop.now)
-    slowest = trained.index(loop.now)
-    if informed[slowest] == loop.now:  # its own models would follow the end
-        loop.bytes -= sizes[slowest] * sum(slowest in one for one in senders)
+    loop.bytes = sum(size for time, size in events if time + LATENCY + size <= loop.now)
     assert senders != [sorted({(i - 1) % nodes, (i + 1) % nodes}) for i in range(nodes)]
     return loop, sum(x) / nodes, dict(enumerate(x))
 

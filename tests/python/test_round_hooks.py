@@ -436,7 +436,7 @@ class Notes(unittest.TestCase):
 
 
 class Masks(unittest.TestCase):
-    def cleared(self, state, dtype, first_round):
+    def cleared(self, state, dtype, first_round, **algorithm):
         class Masked(nn.Linear):
             def on_round_end(self, context):
                 if context.round >= first_round:
@@ -446,19 +446,22 @@ class Masks(unittest.TestCase):
         model.register_buffer("mask", torch.ones(4, dtype=dtype))
         cluster = {"clients": 4, "participants": [[0, 1], [2, 3]], "client_state": state}
         keys = {"topology": {"family": "complete", "nodes": 2}, "cluster": cluster}
-        result = run({"kind": "fedavg", "period": 1}, keys, model=model)
+        result = run({"kind": "fedavg", "period": 1, **algorithm}, keys, model=model)
         return [(result.state_dict(client=k)["mask"] == 0).nonzero().flatten().tolist() for k in range(4)]
 
     def test_a_buffer_that_is_not_float32_follows_its_client(self):
         for dtype, first_round in ((torch.bool, 2), (torch.bool, 0), (torch.int64, 2), (torch.float16, 0)):
-            for listed in ({}, {"tensors": ["mask"]}):
-                with self.subTest(dtype=dtype, first_round=first_round, **listed):
-                    found = self.cleared({"attributes": "client", **listed}, dtype, first_round)
-                    self.assertEqual(found, [[0], [1], [2], [3]])
+            for state, algorithm in (
+                ({"tensors": ["mask"]}, {}),
+                ({"tensors": ["mask"]}, {"average_buffers": False}),
+                ({}, {"average_buffers": False}),
+            ):
+                with self.subTest(dtype=dtype, first_round=first_round, **state, **algorithm):
+                    self.assertEqual(self.cleared(state, dtype, first_round, **algorithm), [[0], [1], [2], [3]])
 
-    def test_listing_it_alone_names_the_missing_key(self):
+    def test_listing_it_while_attributes_stay_on_the_node_names_the_missing_key(self):
         with self.assertRaisesRegex(consim.InputError, "isn't float32 also needs cluster.client_state.attributes"):
-            self.cleared({"tensors": ["mask"]}, torch.bool, 2)
+            self.cleared({"tensors": ["mask"], "owner": "node"}, torch.bool, 2, average_buffers=False)
 
 
 if __name__ == "__main__":
