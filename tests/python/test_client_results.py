@@ -168,8 +168,8 @@ class PersonalModels(unittest.TestCase):
 
     def test_a_run_may_stop_within_a_round(self):
         keys = {"run.evaluate_clients": None, "run.evaluate_every_steps": 3}
-        stopped = run(keys, callbacks=[lambda row: row["step"] == 3])  # one more step ends the round
-        for result, steps in ((run({**keys, "run.steps": 3}), 3), (stopped, 4)):
+        stopped = run(keys, callbacks=[lambda row: row["step"] == 3])  # a node has begun step 4 by then
+        for result, steps in ((run({**keys, "run.steps": 3}), 3), (stopped, 5)):
             self.assertEqual(result.attributes["steps_done"], steps)
             self.assert_models(result, fedper(result.sampled_clients().to_numpy(), steps=steps))
 

@@ -265,16 +265,20 @@ class LateChanges(unittest.TestCase):
                 self.run_with(model, change, ON_NODES, start=start)
 
     def test_a_new_buffer_follows_its_client(self):
+        counts = []
+
         def count(norm):
             norm.register_buffer("seen", getattr(norm, "seen", torch.zeros(1)) + 1)
+            counts.append(norm.seen.item())
 
-        self.assert_counts_own_steps(self.run_with(PLAIN, count))
+        turns = numpy.bincount(self.run_with(PLAIN, count, threads=1).sampled_clients().to_numpy()[2:].ravel())
+        self.assertCountEqual(counts, [step + 1 for rounds in turns for step in range(PERIOD * rounds)])
 
     def test_a_cache_outside_the_state_dict_is_an_attribute(self):
         model, fill = with_buffer(None, persistent=False), lambda norm: setattr(norm, "seen", torch.ones(2))
         with self.assertRaisesRegex(consim.InputError, "would inherit the model's attributes norm.seen"):
             self.run_with(model, fill, QUORUM)
-        self.assertIn("average_buffers: leaves out norm.seen", " ".join(self.run_with(model, fill).notes))
+        self.assertIn("average_buffers: leaves out norm.seen", " ".join(self.run_with(model, fill, ON_NODES).notes))
 
     def test_an_attribute_that_would_be_inherited_is_rejected(self):
         def change(norm):
@@ -317,7 +321,7 @@ class Messages(unittest.TestCase):
             (QUORUM, {"model": REMEMBERING}, "would inherit the model's attributes"),
             ({"algorithm.quorum": 0.5}, {}, "cluster.client_state and a quorum"),
             ({"algorithm": None}, {"rule": FedBN(["norm.*"])}, "sends head.bias in its variable shared"),
-            ({**OWN, "optimizer": None}, {"optimizer": hooking}, "adds hooks to the model"),
+            ({"optimizer": None, "algorithm.optimizer_state": "node"}, {"optimizer": hooking}, "optimizer= changes"),
         ):
             with self.subTest(message), self.assertRaisesRegex(consim.InputError, message):
                 run(keys, **arguments)

@@ -112,10 +112,11 @@ class Shatter(unittest.TestCase):
 
 class DivShare(unittest.TestCase):
     def test_a_node_sends_what_its_link_carries(self):
-        for sharing in ("none", "nic", "flows"):
-            for bandwidth, per_step in (("25 MB/s", 0.25e6), ("1 GB/s", 3e6)):  # log₂ 8 copies
+        # Flows of several senders would queue up at their receivers. A fragment has log₂ n copies.
+        for sharing, nodes, copies in (("none", 8, 3), ("nic", 8, 3), ("flows", 2, 1)):
+            for bandwidth, per_step in (("25 MB/s", 0.25e6), ("1 GB/s", copies * 1e6)):
                 keys = {"cluster.network.sharing": sharing, "cluster.network.bandwidth": bandwidth}
-                result = consim.run(quadratic(DIVSHARE, COMPLETE, 200, cluster=SLOW), set=keys)
+                result = consim.run(quadratic(DIVSHARE, {**COMPLETE, "nodes": nodes}, 200, cluster=SLOW), set=keys)
                 self.assertEqual(result.simulated_seconds, 2)
                 # A node may have begun one more step, and with it one more fragment.
                 np.testing.assert_allclose(result.table("nodes")["bytes_sent"], 200 * per_step, atol=per_step + 1e5)

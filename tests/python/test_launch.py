@@ -21,7 +21,7 @@ from torch.utils.data import DataLoader, TensorDataset
 import consim
 
 TICKS = 5e-6  # repeated readings of the clock differ by a microsecond each
-MESSAGE = 2 * LATENCY + 4000 / BANDWIDTH  # the time of 1000 floats, with the receiver's notification
+MESSAGE = LATENCY + 4000 / BANDWIDTH  # the time of 1000 floats
 
 
 def host_delay():
@@ -155,7 +155,8 @@ class Communication(unittest.TestCase):
         first, second = launch(body), launch(body)
         order, seconds, last = first.summary["return_values"][0]
         self.assertEqual((order, last), ([3, -3, 2, -2], 1))
-        self.assertTrue(3 + MESSAGE <= seconds < 3 + MESSAGE + 1 / 256, seconds)
+        arrival = 3 + LATENCY + MESSAGE  # after the receiver's notification
+        self.assertTrue(arrival <= seconds < arrival + 1 / 256, seconds)
         self.assertEqual(first.summary["trajectory_hash"], second.summary["trajectory_hash"])
 
     def test_results_do_not_depend_on_the_timing_of_the_host(self):

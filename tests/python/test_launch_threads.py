@@ -22,7 +22,7 @@ from torch.nn.parallel import DistributedDataParallel as DDP
 
 import consim
 
-SIZE = 1000
+SIZE = 750
 MESSAGE = 2 * LATENCY + 4 * SIZE / BANDWIDTH  # with the receiver's notification
 TICKS = 2e-5  # readings of the clock differ by at least a microsecond
 POLLED = 1 / 256  # how late a wait for one of several things may end
