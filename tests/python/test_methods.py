@@ -19,6 +19,7 @@ import consim
 TOLERANCE = 1e-4
 COMPLETE = {"family": "complete"}
 GRADIENTS = {"kind": "allreduce", "average": "gradients"}
+PARAMETERS = {"kind": "allreduce", "average": "parameters"}
 GROUPS = {"kind": "local_sgd", "period": 2, "group_all_reduce": True}
 
 
@@ -171,12 +172,12 @@ class Renumbering(Case):
             self.assert_close(rotated(5), rotated(0))
 
     def test_synchronous_algorithms_under_attack(self) -> None:
-        every_step = "dsgd allreduce choco d2 d_amsgrad decentlam deepsqueeze demo dpa gradient_tracking gt_nsgdm gut"
+        every_step = "dsgd choco d2 d_amsgrad decentlam deepsqueeze demo dpa gradient_tracking gt_nsgdm gut"
         every_step += " momentum_tracking qg_dsgdm robust_dsgd sgp shatter"
         periodic = "local_sgd gossip_pga slowmo fedavg diloco gasloc noloco sparseloco streaming_diloco"
         algorithms: list[dict[str, Any]] = [{"kind": kind} for kind in every_step.split()]
         algorithms += [{"kind": kind, "period": 2} for kind in periodic.split()]
-        for algorithm in [*algorithms, GRADIENTS, {"kind": "dsgd", "gossip_rounds": 3}]:
+        for algorithm in [*algorithms, GRADIENTS, PARAMETERS, {"kind": "dsgd", "gossip_rounds": 3}]:
             for attack in ("", "alie"):
                 self.assert_invariant(algorithm, attack)
 
@@ -309,7 +310,7 @@ class Traffic(unittest.TestCase):
         model, data = torch.nn.Linear(128, 128, bias=False), (torch.randn(64, 128), torch.zeros(64))
 
         def sent(steps: int, **keys: Any) -> float:
-            keys |= {"workload": {"batch_size": 1}, "cluster": {"step_time": "1 s"}}
+            keys |= {"workload": {"batch_size": 1}, "cluster": {"step_time": "1 s", "network": {"collective": "ring"}}}
             keys["run"] = {"steps": steps, "timing_only": True}
             result = consim.run(keys, model=model, loss=loss, train=data, test=data, threads=1)
             return float(result.table("nodes")["bytes_sent"].mean())

@@ -27,7 +27,7 @@ CASES = [
     (rules.LocalSgd(), {"kind": "local_sgd", "period": 4}, CHANGING),
     (rules.LocalSgd(exact=True), {"kind": "local_sgd", "period": 4, "exact": True}),
     (rules.GossipPga(), {"kind": "gossip_pga", "period": 4}, CHANGING),
-    (rules.AllReduce(), {"kind": "allreduce"}),
+    (rules.AllReduce(), {"kind": "allreduce", "average": "parameters"}),
     (rules.MeanGradients(), {"kind": "allreduce", "average": "gradients"}),
     (rules.D2(), {"kind": "d2"}),
     (rules.GradientTracking(), {"kind": "gradient_tracking"}, CHANGING),

@@ -105,7 +105,7 @@ class Studies(InFolder):
         built_in = consim.study(QUADRATIC, **SMALL, set=keys, output_dir="built-in")
         self.assertEqual(notes, [])
         self.assertTrue(own.arms.equals(built_in.arms))
-        self.assertEqual(list(own.other_collectives.index), ["nccl"])
+        self.assertEqual(list(own.other_collectives.index), ["fastest"])
         self.assertTrue(own.other_collectives.equals(built_in.other_collectives))
         again = consim.run(own.recommended, rule=rules.LocalSgd(2), set={"seed": 1001})
         self.assertEqual(again.evaluations.train_loss.iloc[-1], own.confirmation["values"].iloc[1][0])

@@ -141,7 +141,8 @@ class Measures(InFolder):
         done = command(NATIVE, "scenario.toml", "-o", "native.h5")
         found, exact = consim.run(given, threads=1), consim.run(scenario(workload, epochs=2), threads=1)
         self.assertNotEqual(list(found.steps.train_loss), list(exact.steps.train_loss))
-        self.assertEqual(found.simulated_seconds, exact.simulated_seconds)
+        timed = consim.run(scenario(workload, epochs=2), set={"cluster.precision": "mixed"}, threads=1)
+        self.assertEqual(found.simulated_seconds, timed.simulated_seconds)
         # The native build rejects processors without instructions for bfloat16, on which PyTorch emulates it.
         self.assertTrue(done.returncode == 0 or "bfloat16" in done.stderr, done.stderr)
         expected = consim.open_result("native.h5") if done.returncode == 0 else exact
