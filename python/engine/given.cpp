@@ -63,6 +63,15 @@ std::string string_at(const description::Value& root, const std::string& key) {
                           .allowed = "remove one of them"});
 }
 
+// Whether the phases name the rule and leave [algorithm] unused, as in a study's recommendation.
+bool has_rule_in_phases(const Scenario& scenario) {
+  const auto has_own = [](const scenarios::Phase& phase) { return phase.algorithm.has_value(); };
+  return std::ranges::all_of(scenario.phase, has_own) &&
+         std::ranges::any_of(scenario.phase, [](const scenarios::Phase& phase) {
+           return std::holds_alternative<sim::GivenRule::Config>(phase.algorithm->rule);
+         });
+}
+
 void reject_other_algorithm(const description::Value& root) {
   const std::string kind = string_at(root, "algorithm.kind");
   if (!kind.empty() && kind != "given") reject_kind(kind);
@@ -255,7 +264,8 @@ Scenario scenario_of(const RunRequest& request) {
   const std::vector<std::string> settings = all_settings(request);
   Scenario scenario = parsed_with_notes(request, settings);
   const description::Value written = document_of(request, settings);
-  if (!request.given.rule.is_none()) reject_other_algorithm(written);
+  if (!request.given.rule.is_none() && !has_rule_in_phases(scenario))
+    reject_other_algorithm(written);
   if (has_model && !scenario.run.timing_only && string_at(written, "output.models") == "none")
     warn("output.models = \"none\" has no effect, since state_dict() needs the averaged model");
   put(request.given, scenario,

@@ -44,16 +44,14 @@ class MeanGradients(Rule):
     fixed_exchanges = True
 
     def exchanges(self, first, periodic):
-        start = [Exchange(order="combine_then_compute", exact=True)] if first else []
-        return [*start, Exchange([self.mean], exact=True)]
+        return [Exchange([self.mean], exact=True)]
 
     def adapt(self, step, out):
         out.combine(self.mean, self.gradient)
 
     def mixed(self, step, exchange, out):
-        if not (step.first and exchange == 0):
-            out.apply(self.mean)
-            out.zero(self.mean)
+        out.apply(self.mean)
+        out.zero(self.mean)
 
 
 class D2(Rule):

@@ -5,6 +5,7 @@ import tempfile
 import unittest
 
 import numpy
+import pandas
 import rules
 
 import consim
@@ -28,7 +29,6 @@ CASES = [
     (rules.LocalSgd(exact=True), {"kind": "local_sgd", "period": 4, "exact": True}),
     (rules.GossipPga(), {"kind": "gossip_pga", "period": 4}, CHANGING),
     (rules.AllReduce(), {"kind": "allreduce", "average": "parameters"}),
-    (rules.MeanGradients(), {"kind": "allreduce", "average": "gradients"}),
     (rules.D2(), {"kind": "d2"}),
     (rules.GradientTracking(), {"kind": "gradient_tracking"}, CHANGING),
     (rules.GradientTracking(True), {"kind": "gradient_tracking", "form": "adapt_then_combine"}, CHANGING),
@@ -44,7 +44,7 @@ CASES = [
         {"kind": "sgp"},
         {"family": "exponential", "nodes": 7, "directed": True, "mixing": "column_stochastic"},
     ),
-    (rules.RelaySgd(), {"kind": "relaysgd"}, {"family": "path", "nodes": 6}),
+    (rules.RelaySgd(), {"kind": "relaysgd", "normalization": "received"}, {"family": "path", "nodes": 6}),
     (rules.RobustDsgd(), {"kind": "robust_dsgd", "aggregation": rules.RobustDsgd.mixing}, CHANGING),
     (rules.Choco(TOP_K), {"kind": "choco", "compression": TOP_K, "consensus_step": 0.5}),
     (
@@ -97,6 +97,13 @@ class Rules(unittest.TestCase):
                 with self.subTest(algorithm=algorithm, topology=topology["family"]):
                     built_in = outcome(topology, set={"algorithm": algorithm})
                     self.assertEqual(outcome(topology, rule=rule), built_in)
+
+    def test_a_mean_of_gradients_has_the_values_time_and_traffic_of_allreduce(self):
+        # The hashes differ, since they also cover the free average with which allreduce begins.
+        own = consim.run(SCENARIO, rule=rules.MeanGradients())
+        built_in = consim.run(SCENARIO, set={"algorithm.kind": "allreduce"})
+        for name in ("steps", "evaluations"):
+            pandas.testing.assert_frame_equal(own.table(name), built_in.table(name), check_exact=True)
 
     def test_an_exchange_carries_any_number_of_variables(self):
         # Mixing is linear, so mixing multiples of x is D-SGD, up to rounding in float64.
