@@ -126,7 +126,7 @@ Collectives::Started Collectives::start(std::vector<Open>::iterator found, base:
   const auto& [what, group, versions, weights, joined] = *found;
   Started started = contributions(*found);
   base::Time begin = std::max(now, free_at(group));
-  if (outages.any() && what.quorum == 0)
+  if (outages.any() && what.quorum == 0 && !what.is_free)
     for (const NodeId node : started.nodes) begin = std::max(begin, outages.back(node, now));
   started.cost = cost_of(*found);
   const base::Duration duration = started.cost.duration;

@@ -59,6 +59,14 @@ class Quorum(program.ProgramTest):
         self.assertEqual(list(found["steps"]), [STEPS] * 6)
         numpy.testing.assert_array_equal(found["x"][4], found["x"][0])
 
+    def test_ddp_begins_without_waiting_for_a_node_that_is_away(self):
+        away = "cluster.outages={kind='scheduled',list=[{node=4,from='0 s',to='0.15 s'}]}"
+        for quorum in (1, 0.6):
+            ddp, plain = (self.result(f"kind='allreduce',average='{what}',quorum={quorum}", away, words=["--overwrite"])
+                          for what in ("gradients", "parameters"))
+            self.assertEqual(ddp["seconds"], plain["seconds"])
+            numpy.testing.assert_array_equal(ddp["compute"], plain["compute"])
+
     def test_an_outage_during_the_initial_average_acts_like_one_just_after_it(self):
         # The average takes 2 · 5 · (2 ms + 1/6 MB / 1 GB/s) = 21.7 ms, and node 4 has contributed in both cases.
         def offline_from(time, algorithm):

@@ -200,7 +200,13 @@ class Options(StudyTest):
         words = (*SMALL, "--phases", 0, "--metric", "steps/simulated_time@consensus_distance<=1e-9")
         missed = self.study(*words, text=QUADRATIC.replace(", decay_at = [0.5]", ""), folder="missed")["arms"][1]
         self.assertEqual((missed["status"], missed["verdict"]), ("missed the target", "harmful"))
-        silent = self.study(*SMALL, "--set", 'algorithm={kind="local_sgd",period=100}', code=3)
+        words = (*SMALL, "--set", 'algorithm={kind="local_sgd",period=100}')
+        self.assertEqual(self.study(*words)["arms"][1]["rounds"], 1 / 30)  # the phase's last step ends the round
+        for path in self.folder.glob("out/phase-*.h5"):  # in version 0.2.0, it didn't
+            with h5py.File(path, "r+") as file:
+                file["phases/mean_rounds"][:] = 0
+                del file["phases/checksum"]
+        silent = self.study(*words)
         self.assertEqual((silent["arms"][1]["status"], silent["confirmation"]), ("never gossiped", None))
 
     def test_one_seed_decides_nothing(self):
