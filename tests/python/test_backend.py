@@ -152,7 +152,7 @@ class Equivalence(unittest.TestCase):
     def test_large_models_are_processed_in_parts(self):
         with mock.patch.object(rows, "_CHUNK", 250):
             self.compare({"algorithm.control": {"kind": "target", "distance": 0.001}})
-            self.compare({"algorithm.kind": "allreduce"})
+            self.compare({"algorithm": {"kind": "allreduce", "average": "parameters"}})
 
     def test_bfloat16_has_the_types_of_autocast(self):
         def loss(outputs, targets):
