@@ -93,7 +93,7 @@ class LostFile(program.ProgramTest):
         output = self.folder / "a.h5"
         scenario = self.scenario(LONG.replace("dimension = 3000", "dimension = 262144"))
         limit = lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (6 << 20, 6 << 20))  # noqa: E731
-        done = consim("run", scenario, "-o", output, preexec_fn=limit)
+        done = consim("run", scenario, "-o", output, "--set", "output.models=none", preexec_fn=limit)
         self.assertEqual(done.returncode, 3, done.stderr)
         self.assertIn("File too large", done.stdout)
         self.assertEqual([path.name for path in self.folder.glob("a.h5*")], ["a.h5"])

@@ -47,7 +47,7 @@ class Estimate(program.ProgramTest):
         return json.loads(done.stdout)
 
     def test_disk_and_memory_are_those_of_the_run(self):
-        scenario, output = self.scenario(program.QUADRATIC.replace("epochs = 40", "epochs = 150")), self.folder / "x.h5"
+        scenario, output = self.scenario(program.QUADRATIC.replace("epochs = 40", "epochs = 450")), self.folder / "x.h5"
         predicted = self.estimate(scenario, "--threads", "1")["kinds"][0]
         process = program.start("run", scenario, "-o", output, "--threads", "1")
         checkpoint = output.with_name("x.h5.checkpoint")
@@ -60,7 +60,7 @@ class Estimate(program.ProgramTest):
         self.assertAlmostEqual(predicted["disk"] / disk, 1, delta=0.3)
         # The program itself takes more than the nodes' numbers, in both.
         self.assertAlmostEqual(predicted["memory"] / (1024 * usage.ru_maxrss), 1, delta=0.3)
-        self.assertEqual(predicted["steps"], 150 * 50)
+        self.assertEqual(predicted["steps"], 450 * 50)
         self.assertGreater(predicted["seconds"], 2)  # the trial took so long
 
     def test_a_sweep_is_the_sum_of_its_runs(self):
