@@ -71,7 +71,8 @@ class Quorum(program.ProgramTest):
         # The average takes 2 · 5 · (2 ms + 1/6 MB / 1 GB/s) = 21.7 ms, and node 4 has contributed in both cases.
         def offline_from(time, algorithm):
             outage = f"cluster.outages={{kind='scheduled',list=[{{node=4,from='{time}',to='0.153 s'}}]}}"
-            return self.result(algorithm + ",quorum=0.6", outage, "cluster.network.collective=ring", words=["--overwrite"])
+            ring = "cluster.network.collective=ring"
+            return self.result(algorithm + ",quorum=0.6", outage, ring, words=["--overwrite"])
 
         for algorithm, numerics in (("kind='fedavg',period=2", 7), ("kind='diloco',period=2", 7),
                                     ("kind='decoupled_diloco',period=2,fragments=2", 17)):
