@@ -109,7 +109,7 @@ SHRUNK = {
     " --set run.evaluate_every_steps=8",
     r"^consim compare (non-iid-torus|methods.toml).*": r"\g<0> --seeds 2 --rates 0.2 --tolerance 30%" + FEW_IMAGES,
     r"(compare non-iid-torus|--complete)": r"\g<0> --lengths 1",
-    r"(?<=--time )3s": "0.5s",
+    r"(?<=--time )15s": "2s",
     r"(?<=--traffic )100MB": "1MB",
     r"^consim batch graphs.toml": r"\g<0> --only seed=1 --set run.epochs=1",
     r"^consim run multi30k": r"\g<0> --set workload.data_dir=. --set workload.vocabulary=300 --set run.epochs=2"
