@@ -108,6 +108,7 @@ VALUES: dict[str, list[Any]] = {
     "run.end_after_phase": [0],
     "output.messages": [[{"from": 0, "to": 1}]],
     "output.messages.0.to": [3],  # the other neighbor of node 0
+    "output.models": ["all"],  # a timing-only run stores none anyway
     "output.path": ["{folder}/other.h5"],
     "output.tensorboard": ["{folder}/curves"],
 }
@@ -191,6 +192,7 @@ CONTEXTS: dict[str, dict[str, Any]] = {
     "cluster.device.peak_half": {"cluster.precision": "mixed", "cluster.device.peak_half": "1 MFLOP/s"},
     "cluster.device.matrix_efficiency": {"cluster.precision": "tf32", "cluster.device.peak_tf32": "1 MFLOP/s"},
     "cluster.precision": {"cluster.device": {**DEVICE, "peak_half": "9 MFLOP/s"}},
+    "workload.precision": {"cluster.device": {**DEVICE, "peak_half": "9 MFLOP/s"}},
     "cluster.client_speeds": {"cluster.clients": 8, "cluster.client_speeds.latency": "2 ms"},
     "cluster.members[random]": {"cluster.members.late": 0.25},
     "cluster.network.fabric[fat_tree]": SWITCHES,
