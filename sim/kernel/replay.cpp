@@ -142,6 +142,9 @@ void Replay::match(NodeId caller, NodeId receiver, int channel) {
           {Answer::To::kAnySource, receiver, engine_.now(), found->from, receive->request});
     receives_[{found->from, found->send.request}] = receive->request;
     found->last = caller;
+    // gloo's sender doesn't wait for a notification that it already has.
+    if (receive->posted + engine_.latency(receiver, found->from) <= found->posted)
+      found->send.library.is_gloo = false;
     found->posted = std::max(found->posted, receive->posted);
     found->posted < engine_.now() ? start(*found) : matched_.push_back(*found);
     sends.erase(found);
