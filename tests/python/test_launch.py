@@ -155,7 +155,7 @@ class Communication(unittest.TestCase):
         first, second = launch(body), launch(body)
         order, seconds, last = first.summary["return_values"][0]
         self.assertEqual((order, last), ([3, -3, 2, -2], 1))
-        arrival = 3 + LATENCY + MESSAGE  # after the receiver's notification
+        arrival = 3 + MESSAGE
         self.assertTrue(arrival <= seconds < arrival + 1 / 256, seconds)
         self.assertEqual(first.summary["trajectory_hash"], second.summary["trajectory_hash"])
 
