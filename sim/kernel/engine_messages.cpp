@@ -321,7 +321,11 @@ inline void Engine::enter_network(Event& message, base::Time begin, std::int64_t
                            : base::Duration{};
   const Sharing sharing = cluster_.link.sharing;
   // Ports are booked in the order of time, so if any message can be delayed, all take an event.
-  const bool is_prompt = begin == now_ && !may_be_delayed_;
+  // NCCL's start time is the same for all messages of an algorithm, so it keeps their order.
+  const bool starts_alike = message.is_awaited && library_.nccl_ranks > 0 && !flows_;
+  const base::Duration start =
+      starts_alike ? std::get<SendCost>(last_send_).start : base::Duration{};
+  const bool is_prompt = begin == now_ + start && !may_be_delayed_;
   const bool is_known =
       sharing == Sharing::kNone || (sharing == Sharing::kNic && message.is_matched && is_prompt);
   if (has_client_links_) [[unlikely]] {
