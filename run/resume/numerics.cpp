@@ -16,6 +16,7 @@
 #include "run/assembly/methods.h"
 #include "run/resume/numerics_text.h"
 #include "sim/algorithms/list.h"
+#include "sim/cluster/network_cost.h"
 
 // Present only if BLAS is OpenBLAS.
 extern "C" __attribute__((weak)) char* openblas_get_corename(void);
@@ -219,15 +220,18 @@ bool has_corrected_training(const Scenario& scenario, const Assembly& parts) {
 
 // Whether version 17 may have changed the run's simulated times or traffic.
 bool has_corrected_costs(const Scenario&, const Assembly& parts) {
-  const auto is_corrected = [](const PhaseParts& phase) {
+  const sim::Cluster& cluster = parts.machine.cluster;
+  const bool books_ports =
+      sim::sends_with_nccl(cluster) && cluster.link.sharing == sim::Sharing::kNic;
+  const auto is_corrected = [&](const PhaseParts& phase) {
     sim::Variables variables;
     const auto rule = sim::make_rule(phase.algorithm.rule, variables);
-    return sim::is_asynchronous(rule->mixing()) ||
+    return sim::is_asynchronous(rule->mixing()) || (books_ports && gossips(phase)) ||
            std::ranges::any_of(all_exchanges(*rule), &sim::Exchange::delay) ||
            (variables.gathered().size() > 0 && may_all_reduce(phase));
   };
-  return averages_gradients(parts.phases.front().algorithm) ||
-         parts.machine.cluster.fabric.is_store || std::ranges::any_of(parts.phases, is_corrected);
+  return averages_gradients(parts.phases.front().algorithm) || cluster.fabric.is_store ||
+         std::ranges::any_of(parts.phases, is_corrected);
 }
 
 bool no_run(const Scenario&, const Assembly&) { return false; }
@@ -290,7 +294,8 @@ constexpr std::array kChanges = {
     Change{
         17,
         "a run's last step ends its round, limits on samples take a random subset, bytes count "
-        "when they leave, sparse averages are gathered, and DDP starts from equal nodes at no cost",
+        "when they leave, NCCL's messages take ports in the order of sending, sparse averages are "
+        "gathered, and DDP starts from equal nodes at no cost",
         has_corrected_training, has_corrected_costs},
 };
 static_assert(kChanges.back().version == base::kNumericsVersion, "each version needs a row");
