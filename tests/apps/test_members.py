@@ -71,7 +71,8 @@ class Members(program.ProgramTest):
         expected = STEPS * 0.01 + 16 * average[5] + 4 * average[6] + 0.003
         for averaged, starts in (("parameters", 0), ("gradients", average[6] + average[5])):
             found = self.result(LATE, f"algorithm={{kind='allreduce',average='{averaged}'}}")
-            self.assertAlmostEqual(found["seconds"], expected + starts, delta=2e-7)  # some 200 parts are rounded to nanoseconds
+            # Some 200 parts are rounded to nanoseconds.
+            self.assertAlmostEqual(found["seconds"], expected + starts, delta=2e-7)
 
     def test_with_momentum_that_all_share_newcomers_stay_with_the_others(self):
         for kind in ("diloco", "slowmo", "streaming_diloco"):

@@ -6,7 +6,7 @@ import unittest
 
 import torch
 import torch.nn.functional as F
-from federation import COHORTS, SIZES, Average, assert_state, batches_of, mean, run, trained
+from federation import COHORTS, SIZES, assert_state, batches_of, mean, run, trained
 from torch import nn
 
 import consim
