@@ -138,7 +138,8 @@ Value without_secrets(const std::string& key, Value value) {
 
 Scenario without_secrets(Scenario scenario) {
   for (auto& [name, text] : scenario.params)
-    text = print_value(without_secrets("params." + name, parse_value(text, {}).value()));
+    text =
+        print_value(without_secrets(fmt::format("params.{}", name), parse_value(text, {}).value()));
   if (!scenario.script) return scenario;
   const Value root = without_secrets("", scenario_format().write(scenario));
   for (std::size_t i = 0; i < scenario.script->arguments.size(); ++i)
