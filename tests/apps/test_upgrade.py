@@ -132,7 +132,7 @@ class Upgrade(program.ProgramTest):
             file.attrs.modify("numerics_version", 1)
             del file.attrs["program_numerics"]
         self.assertIn(
-            f"different numerics versions: 1 of version 1, such as {files[0]}; 1 of version 16",
+            f"different numerics versions: 1 of version 1, such as {files[0]}; 1 of version 17",
             self.run_ok("table", *files).stderr,
         )
 

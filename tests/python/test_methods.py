@@ -144,7 +144,7 @@ class Attacks(Case):
             self.assertTrue(os.path.exists(f"{folder}/a.h5.checkpoint"))
             results = consim.run(keys, output=f"{folder}/a.h5", resume=True), consim.run(keys)
             self.assertEqual(*(one.attributes["trajectory_hash"] for one in results))
-            self.assertEqual(results[0].attributes["numerics_version"], 16)
+            self.assertEqual(results[0].attributes["numerics_version"], 17)
 
 
 class Renumbering(Case):

@@ -127,7 +127,7 @@ BOOST_AUTO_TEST_CASE(programs_that_made_the_same_of_pictures_have_equal_texts) {
   const auto version = [](const Scenario& one) { return calculations(one, assemble(one)); };
   Overrides keys = {"run.evaluate_local_models=never"};
   BOOST_TEST(version(pictures({})) == 17);    // local models may see a subset of the test set
-  BOOST_TEST(version(pictures(keys)) == 16);  // it gossips
+  BOOST_TEST(version(pictures(keys)) == 17);  // it gossips with NCCL
   keys.insert(keys.end(), {"algorithm={kind='allreduce',average='parameters'}",
                            "cluster.network.collective=ring"});
   BOOST_TEST(version(pictures(keys)) == 10);
