@@ -9,7 +9,7 @@
 
 namespace consim::apps {
 
-/// Receives the notes of run/compare.
+/// Receives the notes of run/results.
 inline void print_one_note(const std::string& note) { print_notes({note}); }
 
 inline void add_label_option(CLI::App& app, std::vector<std::string>& names) {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "analysis/new_file.h"
-#include "run/compare/exports.h"
+#include "run/results/exports.h"
 
 namespace consim::apps {
 

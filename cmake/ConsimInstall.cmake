@@ -21,18 +21,6 @@ if(TARGET consim)
   install(TARGETS consim RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}")
 endif()
 
-# Programs that include a header by a former name keep compiling.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS cmake/former_headers.txt)
-file(STRINGS cmake/former_headers.txt lines REGEX "^[^#]")
-foreach(line IN LISTS lines)
-  string(REPLACE " " ";" headers "${line}")
-  list(POP_FRONT headers name)
-  list(TRANSFORM headers REPLACE ".+" "#include \"\\0\"\n")
-  string(JOIN "" text "// A former name of the following headers.\n" ${headers})
-  file(CONFIGURE OUTPUT "${PROJECT_BINARY_DIR}/former/${name}" CONTENT "${text}")
-endforeach()
-install(DIRECTORY "${PROJECT_BINARY_DIR}/former/" cmake/former/ DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}/consim")
-
 set(consim_package_dir "${CMAKE_INSTALL_LIBDIR}/cmake/consim")
 install(EXPORT consimTargets NAMESPACE consim:: DESTINATION "${consim_package_dir}")
 configure_package_config_file("${CMAKE_CURRENT_LIST_DIR}/consimConfig.cmake.in"

@@ -8,9 +8,9 @@ consim_add_module(run
   HEADERS
     inputs/build_version.h inputs/input_files.h inputs/phase_summary.h inputs/reference_run.h
     assembly/assemble.h assembly/assembly.h assembly/dry_run.h assembly/federated.h assembly/limits.h assembly/machine.h
-    assembly/membership.h assembly/memory_budget.h assembly/methods.h assembly/network.h assembly/phases.h
+    assembly/membership.h assembly/memory_budget.h assembly/attack.h assembly/update_keys.h assembly/network.h assembly/phases.h
     resume/checkpoints.h resume/extension.h resume/numerics.h
-    notes/fabric_notes.h notes/method_notes.h notes/notes.h notes/unused_keys.h
+    notes/fabric_notes.h notes/algorithm_notes.h notes/notes.h notes/unused_keys.h
     ending.h execute.h forecast.h memory.h options.h plan.h problems.h result_header.h script.h with_pilots.h
     timing/gossip_time.h timing/retiming.h
   INTERNAL
@@ -26,10 +26,10 @@ consim_add_module(run
     assembly/assemble.cpp assembly/client_results.cpp assembly/client_rounds.cpp assembly/federated.cpp
     assembly/client_owners.cpp assembly/outer_layers.cpp
     assembly/dry_run.cpp assembly/federated_notes.cpp assembly/limits.cpp assembly/machine.cpp
-    assembly/membership.cpp assembly/memory_budget.cpp assembly/methods.cpp assembly/network.cpp assembly/overlap.cpp
+    assembly/membership.cpp assembly/memory_budget.cpp assembly/attack.cpp assembly/update_keys.cpp assembly/network.cpp assembly/overlap.cpp
     assembly/phases.cpp assembly/private_state.cpp assembly/tied_names.cpp
     resume/branches.cpp resume/checkpoints.cpp resume/extension.cpp resume/numerics.cpp
-    notes/fabric_notes.cpp notes/method_notes.cpp notes/notes.cpp notes/range_note.cpp notes/run_notes.cpp
+    notes/fabric_notes.cpp notes/algorithm_notes.cpp notes/notes.cpp notes/range_note.cpp notes/run_notes.cpp
     notes/checked_range.cpp notes/idle_values.cpp notes/note_sink.cpp notes/starvation.cpp notes/unused_keys.cpp
     early_end.cpp ending.cpp execute.cpp forecast.cpp memory.cpp plan.cpp problems.cpp result_header.cpp row_outputs.cpp script.cpp
     stored_model.cpp with_pilots.cpp
@@ -52,21 +52,21 @@ consim_add_module(experiments
     timing/calibration.h timing/measured_steps.h timing/nccl_tests.h timing/step_profile.h timing/topology_ranking.h
     timing/remedies.h timing/suggested_keys.h timing/what_if.h
     batch/gpu_assignment.h batch/schedule.h batch/shared_folder.h batch/sweep_notes.h
-    compare/compared_runs.h compare/continued_runs.h compare/run_figure.h compare/run_table.h compare/time_to_target.h
-    compare/exports.h compare/grouping.h compare/key_columns.h compare/labels.h compare/run_diff.h study/html_report.h
-    compare/answer_files.h compare/criterion.h
-    methods/comparison.h methods/design.h methods/search.h methods/trials.h
+    results/compared_runs.h results/continued_runs.h results/run_figure.h results/run_table.h results/time_to_target.h
+    results/exports.h results/grouping.h results/key_columns.h results/labels.h results/run_diff.h study/html_report.h
+    answers/answer_files.h answers/criterion.h
+    compare/comparison.h compare/design.h compare/search.h compare/trials.h
     study/answer.h study/choice.h study/clock.h study/design.h study/presentation.h study/study.h
   SOURCES
     timing/calibration.cpp timing/measured_steps.cpp timing/nccl_tests.cpp timing/step_profile.cpp
     timing/remedies.cpp timing/suggested_keys.cpp timing/topology_ranking.cpp timing/what_if.cpp
     batch/gpu_assignment.cpp
     batch/halving.cpp batch/plan.cpp batch/schedule.cpp batch/shared_folder.cpp batch/tuned_batch.cpp batch/tuning.cpp
-    compare/compared_runs.cpp compare/continued_runs.cpp compare/time_to_target.cpp
-    compare/run_figure.cpp compare/run_table.cpp
-    compare/exports.cpp compare/grouping.cpp compare/key_columns.cpp compare/labels.cpp compare/run_diff.cpp
-    compare/answer_files.cpp compare/criterion.cpp study/html_report.cpp
-    methods/comparison.cpp methods/design.cpp methods/search.cpp methods/trials.cpp
+    results/compared_runs.cpp results/continued_runs.cpp results/time_to_target.cpp
+    results/run_figure.cpp results/run_table.cpp
+    results/exports.cpp results/grouping.cpp results/key_columns.cpp results/labels.cpp results/run_diff.cpp
+    answers/answer_files.cpp answers/criterion.cpp study/html_report.cpp
+    compare/comparison.cpp compare/design.cpp compare/search.cpp compare/trials.cpp
     study/answer.cpp study/choice.cpp study/clock.cpp study/design.cpp study/presentation.cpp study/sentences.cpp
     study/study.cpp
   PUBLIC consim::analysis consim::run consim::scenarios

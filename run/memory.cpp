@@ -10,8 +10,8 @@
 
 #include "base/errors.h"
 #include "base/memory.h"
+#include "run/assembly/attack.h"
 #include "run/assembly/federated.h"
-#include "run/assembly/methods.h"
 #include "sim/algorithms/any_rule.h"
 #include "sim/algorithms/async_gossip.h"
 #include "sim/algorithms/gossip.h"

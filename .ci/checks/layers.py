@@ -13,7 +13,7 @@ import tree
 
 RULE = "layers"
 LAYERS = {  # "" is the folder itself
-    "run": ("inputs", "assembly", "resume", "notes", "", "timing", "batch", "compare", "study", "methods"),
+    "run": ("inputs", "assembly", "resume", "notes", "", "timing", "batch", "results", "answers", "study", "compare"),
     "sim/learning": ("learner", "operations", "schedules", "optimizers", "tasks", ""),
     "sim/cluster": ("nodes", "fabrics", ""),
     "apps": ("mpi", "terminal", "", "batch", "commands"),

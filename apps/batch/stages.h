@@ -7,8 +7,8 @@
 #include <string>
 
 #include "apps/batch/jobs.h"
+#include "run/answers/criterion.h"
 #include "run/batch/tuned_batch.h"
-#include "run/compare/criterion.h"
 
 namespace consim::apps {
 

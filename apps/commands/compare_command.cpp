@@ -12,9 +12,9 @@
 #include "apps/terminal/print.h"
 #include "apps/terminal/progress.h"
 #include "base/cores.h"
+#include "run/compare/comparison.h"
+#include "run/compare/search.h"
 #include "run/forecast.h"
-#include "run/methods/comparison.h"
-#include "run/methods/search.h"
 
 namespace consim::apps {
 namespace {

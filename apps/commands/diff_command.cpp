@@ -4,7 +4,7 @@
 #include "apps/command.h"
 #include "apps/label_option.h"
 #include "apps/terminal/print.h"
-#include "run/compare/run_diff.h"
+#include "run/results/run_diff.h"
 
 namespace consim::apps {
 

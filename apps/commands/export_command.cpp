@@ -9,7 +9,7 @@
 #include "apps/label_option.h"
 #include "apps/terminal/print.h"
 #include "base/joined.h"
-#include "run/compare/exports.h"
+#include "run/results/exports.h"
 
 namespace consim::apps {
 namespace {

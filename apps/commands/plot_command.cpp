@@ -2,8 +2,8 @@
 
 #include "apps/command.h"
 #include "apps/label_option.h"
-#include "run/compare/exports.h"
-#include "run/compare/run_figure.h"
+#include "run/results/exports.h"
+#include "run/results/run_figure.h"
 
 namespace consim::apps {
 

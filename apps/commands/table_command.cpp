@@ -3,7 +3,7 @@
 #include "apps/command.h"
 #include "apps/label_option.h"
 #include "apps/terminal/print.h"
-#include "run/compare/run_table.h"
+#include "run/results/run_table.h"
 
 namespace consim::apps {
 

@@ -5,7 +5,7 @@
 
 #include "apps/command.h"
 #include "apps/terminal/print.h"
-#include "run/compare/exports.h"
+#include "run/results/exports.h"
 
 namespace consim::apps {
 

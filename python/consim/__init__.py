@@ -18,24 +18,30 @@ from consim._engine import InputError, __version__
 if TYPE_CHECKING:
     from consim._output._notes import ConsimWarning
     from consim.built_in import dataset, network
+    from consim.calibration import Calibration, calibrate
     from consim.callbacks import Callback, EarlyStopping, Nodes
-    from consim.comparisons import Diff, Figure, diff, plot, report, table
+    from consim.comparisons import Comparison, compare
     from consim.context import Context
+    from consim.diffs import Diff, diff
     from consim.estimates import Estimate, estimate
     from consim.evaluations import evaluate
     from consim.explanations import Explanation
     from consim.exports import Export, export, trace
     from consim.launcher import LaunchError, declare, end_step, log
     from consim.launches import launch
-    from consim.methods import Comparison, compare
-    from consim.planning import Calibration, Profile, calibrate, profile, rank_topologies, validate
+    from consim.plots import Figure, plot
+    from consim.profiles import Profile, profile
     from consim.protocol import Node, NodeMessage, Protocol
+    from consim.rankings import rank_topologies
+    from consim.reports import report
     from consim.results import Result, open_result
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
     from consim.runs import run
     from consim.studies import Study, study
     from consim.sweeps import Sweep, sweep
+    from consim.tables import table
     from consim.topologies import Topology, topology
+    from consim.validation import validate
 
 __all__ = [
     "Calibration",
@@ -98,24 +104,30 @@ __all__ = [
 _MODULES = {
     "_output._notes": ("ConsimWarning",),
     "built_in": ("dataset", "network"),
+    "calibration": ("Calibration", "calibrate"),
     "callbacks": ("Callback", "EarlyStopping", "Nodes"),
-    "comparisons": ("Diff", "Figure", "diff", "plot", "report", "table"),
+    "comparisons": ("Comparison", "compare"),
     "context": ("Context",),
+    "diffs": ("Diff", "diff"),
     "estimates": ("Estimate", "estimate"),
     "evaluations": ("evaluate",),
     "explanations": ("Explanation",),
     "exports": ("Export", "export", "trace"),
     "launcher": ("LaunchError", "declare", "end_step", "log"),
     "launches": ("launch",),
-    "planning": ("Calibration", "Profile", "calibrate", "profile", "rank_topologies", "validate"),
+    "plots": ("Figure", "plot"),
+    "profiles": ("Profile", "profile"),
     "protocol": ("Node", "NodeMessage", "Protocol"),
+    "rankings": ("rank_topologies",),
+    "reports": ("report",),
     "results": ("Result", "open_result"),
     "rule": ("Exchange", "Message", "Outbox", "Rule", "Step", "Variable"),
     "runs": ("run",),
-    "methods": ("Comparison", "compare"),
     "studies": ("Study", "study"),
     "sweeps": ("Sweep", "sweep"),
+    "tables": ("table",),
     "topologies": ("Topology", "topology"),
+    "validation": ("validate",),
 }
 
 

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs
 from consim._output._notes import warn_caller
+from consim._result_arguments import Source, path_of
 from consim._resume import identity
-from consim.comparisons import Source, path_of
 
 if TYPE_CHECKING:
     from torch import Tensor, nn

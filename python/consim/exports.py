@@ -10,7 +10,7 @@ from typing import Any
 
 from consim import _engine
 from consim._output._notes import warn_caller
-from consim.comparisons import Source, Sources, path_of, some_paths_of
+from consim._result_arguments import Source, Sources, path_of, some_paths_of
 
 
 @dataclasses.dataclass(frozen=True)

@@ -23,11 +23,12 @@ from consim._fingerprint import evidence
 from consim._output import _notes, metric_names
 from consim._resume import identity, rule_state
 from consim._torch import devices, signals, torch_state
-from consim.comparisons import Figure, plot, table
+from consim.plots import Figure, plot
 from consim.protocol import Algorithm, Protocol
 from consim.results import Result
 from consim.rule import Rule
 from consim.sweep_execution import Execution, Note, with_code
+from consim.tables import table
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -18,7 +18,7 @@
 #include "python/engine/given.h"
 #include "python/engine/python_rule.h"
 #include "python/engine/values.h"
-#include "run/methods/comparison.h"
+#include "run/compare/comparison.h"
 
 namespace consim::python {
 namespace {

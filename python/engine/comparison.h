@@ -1,4 +1,4 @@
-// Binds the comparison of methods (run/methods/comparison.h) for python/consim/methods.py.
+// Binds the comparison of methods (run/compare/comparison.h) for python/consim/comparisons.py.
 #pragma once
 
 #include <nanobind/nanobind.h>

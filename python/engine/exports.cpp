@@ -1,6 +1,6 @@
 // Python bindings for the library functions behind `consim plot`, `report`, `diff`, `export` and
 // `trace`.
-#include "run/compare/exports.h"
+#include "run/results/exports.h"
 
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/string.h>
@@ -14,8 +14,8 @@
 #include "python/engine/arrays.h"
 #include "python/engine/results.h"
 #include "python/engine/values.h"
-#include "run/compare/run_diff.h"
-#include "run/compare/run_figure.h"
+#include "run/results/run_diff.h"
+#include "run/results/run_figure.h"
 #include "run/study/html_report.h"
 
 namespace consim::python {

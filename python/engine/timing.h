@@ -1,5 +1,5 @@
 // Python bindings for the questions about a scenario that need no training: `consim validate`,
-// `profile` and `calibrate`, and the ranking of topologies. The Python side is consim/planning.py.
+// `profile` and `calibrate`, and the ranking of topologies. Each has a Python module of its name.
 #pragma once
 
 #include <nanobind/nanobind.h>

@@ -9,16 +9,17 @@
 
 #include "base/errors.h"
 #include "base/memory.h"
+#include "run/assembly/attack.h"
 #include "run/assembly/client_owners.h"
 #include "run/assembly/client_results.h"
 #include "run/assembly/client_rounds.h"
 #include "run/assembly/federated.h"
 #include "run/assembly/limits.h"
 #include "run/assembly/membership.h"
-#include "run/assembly/methods.h"
 #include "run/assembly/outer_layers.h"
 #include "run/assembly/overlap.h"
 #include "run/assembly/private_state.h"
+#include "run/assembly/update_keys.h"
 #include "scenarios/config/scenario.h"
 #include "sim/algorithms/any_rule.h"
 #include "sim/algorithms/async_gossip.h"
@@ -175,7 +176,7 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
   add_clients(scenario, parts);
   check_durations(scenario, parts);
   check_traffic(scenario, parts);
-  require_valid_methods(scenario, parts);
+  require_valid_update_keys(scenario, parts);
   return parts;
 }
 

@@ -8,9 +8,9 @@
 #include "run/assembly/federated.h"
 #include "run/assembly/private_state.h"
 #include "run/assembly/tied_names.h"
+#include "run/notes/algorithm_notes.h"
 #include "run/notes/fabric_notes.h"
 #include "run/notes/idle_values.h"
-#include "run/notes/method_notes.h"
 #include "run/notes/range_note.h"
 #include "run/notes/unused_keys.h"
 
@@ -59,7 +59,7 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
   for (const std::string& note : silent_edges(scenario, parts)) add(note);
   for (const std::string& note : unused_keys(scenario, parts)) add(note);
   for (const std::string& note : idle_values(scenario, parts)) add(note);
-  for (const std::string& note : method_notes(scenario, parts)) add(note);
+  for (const std::string& note : algorithm_notes(scenario, parts)) add(note);
   for (const std::string& note : federated_notes(scenario, parts)) add(note);
   for (const std::string& note : private_state_notes(scenario, parts)) add(note);
   for (const std::string& note : tied_name_notes(scenario, parts)) add(note);

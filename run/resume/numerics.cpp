@@ -12,8 +12,8 @@
 
 #include "base/errors.h"
 #include "base/joined.h"
+#include "run/assembly/attack.h"
 #include "run/assembly/federated.h"
-#include "run/assembly/methods.h"
 #include "run/resume/numerics_text.h"
 #include "sim/algorithms/list.h"
 #include "sim/cluster/network_cost.h"

@@ -11,7 +11,7 @@
 #include "analysis/training_faults.h"
 #include "base/errors.h"
 #include "base/joined.h"
-#include "run/compare/answer_files.h"
+#include "run/answers/answer_files.h"
 #include "run/resume/numerics.h"
 #include "run/study/choice.h"
 #include "run/study/clock.h"

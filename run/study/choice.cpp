@@ -9,7 +9,7 @@
 
 #include "base/c_locale.h"
 #include "base/errors.h"
-#include "run/compare/answer_files.h"
+#include "run/answers/answer_files.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {

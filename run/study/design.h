@@ -29,7 +29,7 @@
 #include <string>
 #include <vector>
 
-#include "run/compare/criterion.h"
+#include "run/answers/criterion.h"
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/examples.h"
 

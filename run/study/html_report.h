@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "run/compare/compared_runs.h"
+#include "run/results/compared_runs.h"
 
 namespace consim::run {
 

@@ -5,7 +5,7 @@
 #include <cmath>
 
 #include "analysis/aligned_text.h"
-#include "run/compare/answer_files.h"
+#include "run/answers/answer_files.h"
 #include "run/study/choice.h"
 #include "run/study/presentation.h"
 #include "scenarios/loading/load.h"

@@ -29,7 +29,7 @@ endif()
 
 # Each file tests the native command as NAME, and pip's as pip_NAME. Plain `ctest` runs these of the latter, and
 # `ctest -C stress` also the others, which belong to the second tier.
-set(fast_with_pip advice clusters downloads json moments released terminal)
+set(fast_with_pip advice downloads json moments released shared_hosts terminal)
 if(CONSIM_TEST_PYTHON)
   list(APPEND fast_with_pip plot)  # Debian has no vl-convert
 endif()
@@ -88,7 +88,7 @@ consim_add_program_test(library_times)
 consim_add_program_test(changed_checkpoints)
 consim_add_program_test(clients)
 consim_add_program_test(clock_properties)
-consim_add_program_test(clusters)
+consim_add_program_test(shared_hosts)
 consim_add_program_test(continued)
 consim_add_program_test(data)
 consim_add_program_test(disturbed)

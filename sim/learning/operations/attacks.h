@@ -11,7 +11,7 @@
 //   label_flipping   x         trained on class C − 1 − c instead of c
 //
 // Byzantine nodes are omniscient: they see what all honest nodes send in the same round
-// (lock_step.h; run/notes/method_notes.h has the exceptions). They send the same value to all
+// (lock_step.h; run/notes/algorithm_notes.h has the exceptions). They send the same value to all
 // receivers. Some algorithms hold a variable only while sending it; if an attack needs it from
 // honest nodes and none holds it, the node sends its own value.
 //

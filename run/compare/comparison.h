@@ -1,0 +1,39 @@
+// Compares methods, and presents the answer as sentences, a table, a figure and JSON. `consim
+// compare` and Python's consim.compare share this code; they differ only in how they execute a
+// sweep.
+//
+//   const ComparisonDesign design = design_comparison(load_methods({.file = "a.toml"}), {});
+//   fmt::print("{}", compare_methods(design, "results", execute).text);
+//
+// A comparison has no state besides the results of its trials (trials.h). It therefore resumes,
+// moves and runs on several machines as a sweep does. Each call replaces these files in its folder:
+//
+//   comparison.json, comparison.tex, comparison.svg    the answer, its table and its figure
+//   recommended.toml                                   the best method, tuned, at its length
+//
+// Errors: those of search.h, and InputError if a file of these names wasn't written by a
+// comparison.
+#pragma once
+
+#include <filesystem>
+#include <string>
+
+#include "base/errors.h"
+#include "run/compare/design.h"
+#include "run/compare/trials.h"
+
+namespace consim::run {
+
+struct ComparisonReport {
+  std::string text;  ///< the sentences, the table and the caveats, for a terminal
+  std::string json;  ///< the object that docs/json.md describes
+};
+
+ComparisonReport compare_methods(const ComparisonDesign& design,
+                                 const std::filesystem::path& folder, const ExecuteTrials& execute);
+
+/// Attributes the problems of a trial's generated texts to the user's scenario and the method.
+base::InputError located(const base::InputError& error, const ComparisonDesign& design,
+                         const std::string& method);
+
+}  // namespace consim::run

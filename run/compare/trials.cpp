@@ -1,0 +1,376 @@
+#include "run/compare/trials.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+#include <variant>
+
+#include "base/description/document.h"
+#include "base/errors.h"
+#include "base/hash.h"
+#include "base/joined.h"
+#include "base/option_names.h"
+#include "run/answers/answer_files.h"
+#include "run/assembly/assemble.h"
+#include "run/notes/notes.h"
+#include "run/notes/starvation.h"
+#include "run/result_header.h"
+#include "run/timing/retiming.h"
+#include "scenarios/loading/load.h"
+#include "scenarios/schema/sweep_schema.h"
+#include "sim/cluster/client_speeds.h"
+#include "sim/cluster/network_cost.h"
+
+namespace consim::run {
+namespace {
+
+namespace fs = std::filesystem;
+using results::ResultFile;
+using scenarios::Scenario;
+
+constexpr std::int64_t kCurvePoints = 10;
+constexpr std::int64_t kMaxValidationSamples = 5000;
+
+std::string short_hash(const std::string& text) {
+  base::Hash64 hash;
+  hash.add_bytes(text.data(), text.size());
+  return fmt::format("{:08x}", hash.value() >> 32);
+}
+
+// The name of a point with axes isn't one for an arm, and it may be too long.
+std::string file_prefix(const std::string& name) {
+  constexpr std::size_t kLongest = 22;
+  if (name.size() <= kLongest && scenarios::is_arm_name(name)) return name;
+  return scenarios::value_label({name, {}}).substr(0, kLongest - 9) + "-" + short_hash(name);
+}
+
+// Removes the entries that all documents share, except the name, and returns them.
+description::Table take_common(std::vector<description::Table>& documents) {
+  description::Table common = documents.front();
+  std::erase_if(common.entries, [&](const description::Entry& entry) {
+    return entry.key == "name" ||
+           std::ranges::any_of(documents, [&](const description::Table& one) {
+             const description::Entry* own = one.find(entry.key);
+             return own == nullptr || print_value(own->value) != print_value(entry.value);
+           });
+  });
+  for (description::Table& one : documents)
+    std::erase_if(one.entries,
+                  [&](const auto& entry) { return common.find(entry.key) != nullptr; });
+  return common;
+}
+
+// Keeps what a synchronous training depends on.
+scenarios::ClusterConfig any_cluster(const scenarios::ClusterConfig& real) {
+  scenarios::ClusterConfig cluster;
+  cluster.attackers = real.attackers;
+  cluster.clients = real.clients;
+  cluster.client_state = real.client_state;
+  cluster.participants = real.participants;
+  return cluster;
+}
+
+// It only saves timing-only runs in the search. The answer's times have all fresh seeds.
+bool has_random_times(const Method& method) {
+  const scenarios::ClusterConfig& cluster = method.scenario.cluster;
+  return method.coupling != Coupling::kNone || draws_graphs(method.scenario) ||
+         !std::holds_alternative<sim::Constant>(cluster.jitter) ||
+         (cluster.step_time && !std::holds_alternative<sim::Constant>(cluster.step_time->spread)) ||
+         !std::holds_alternative<sim::NoStragglers>(cluster.stragglers);
+}
+
+std::string rate_label(double rate) {
+  const std::string whole = fmt::format("{}", rate), rounded = fmt::format("{:.4g}", rate);
+  return whole == rounded ? whole : rounded + "-" + short_hash(whole);
+}
+
+bool has_any(const std::string& note, std::initializer_list<std::string_view> parts) {
+  return std::ranges::any_of(parts,
+                             [&](auto part) { return note.find(part) != std::string::npos; });
+}
+
+bool is_caused_by_trials(const std::string& note) {
+  return has_any(note, {"but not part of this sweep", "timing-only run", "no complete result",
+                        "cluster.network.bucket has no effect", "since no gradient is clipped",
+                        "since the run builds no model"});
+}
+
+ResultFile read_trial(const fs::path& path) {
+  const auto refuse = [&](const std::string& what) {
+    base::refuse_file(path.string(), what + ", so the methods can't be compared",
+                      "remove that method, or the cause, and then repeat the call with " +
+                          std::string(base::spelled({"--retry-failed", "retry_failed=True"})));
+  };
+  if (!fs::exists(path)) refuse("this run couldn't start");
+  ResultFile file = results::read_result(path, results::Contents::kWithoutEvents);
+  const std::string outcome = analysis::outcome_of(file.summary), &reason = file.summary.reason;
+  if (outcome != "diverged" && !(outcome.empty() && reason.empty()))
+    refuse(fmt::format("this run has ended early ({})", reason.empty() ? outcome : reason));
+  return file;
+}
+
+RunCost cost_of(const ResultFile& file) {
+  const analysis::Quantity bytes = analysis::parse_quantity("phases/bytes_sent:sum");
+  return {file.summary.totals.simulated_seconds, quantity_of(file, bytes).value_or(results::kNone)};
+}
+
+RunCost average_cost(const Scenario& scenario, const ResultFile& file) {
+  const sim::Cluster cluster = recorded_cluster(scenario, file), first = in_step(cluster, 0);
+  const std::int64_t nanoseconds = average_nanoseconds(cluster);
+  if (nanoseconds < 0)
+    throw base::InputError(base::Problem{
+        .key = "cluster.network",
+        .what = "an exact average can't be timed on it, but all methods end with one"});
+  const sim::CollectiveCost cost =
+      first.server_bandwidth ? server_cost(first, first.message_size)
+                             : all_reduce_cost(first, first.all_reduce, first.message_size);
+  RunCost average{static_cast<double>(nanoseconds) / 1e9};
+  for (base::NodeId node = 0; node < first.nodes; ++node)
+    average.bytes += static_cast<double>(cost.with_copies(cost.bytes_of(node)).count);
+  return average;
+}
+
+// Whether the run's last step is known to leave all nodes with the same model.
+bool ends_together(const Scenario& scenario) {
+  const scenarios::AlgorithmConfig& algorithm = algorithm_of(scenario, phases_run(scenario) - 1);
+  const std::vector<sim::Exchange> last = rule_of(algorithm)->exchanges({.periodic = true});
+  return std::holds_alternative<sim::Centralized::Config>(algorithm.rule) ||
+         std::ranges::any_of(last, [](const sim::Exchange& one) {
+           return one.exact && one.variables.has(sim::kModel) && one.slice.is_whole() &&
+                  one.order == sim::Order::kAdaptThenCombine;
+         });
+}
+
+bool ends_apart(const ResultFile& training) {
+  return quantity_of(training, analysis::parse_quantity(analysis::kTimeWithAverage)) >
+         quantity_of(training, analysis::parse_quantity("evaluations/simulated_time"));
+}
+
+// Adds one seed's share of the curve, without the untrained model. `timing` may be the training.
+void add_to_curve(Measured& measured, const analysis::Course& course, const ResultFile& timing,
+                  double last_seconds, double share) {
+  const std::size_t first = !course.steps.empty() && course.steps.front() == 0 ? 1 : 0;
+  const std::size_t points = course.steps.size() - first;
+  measured.curve_seconds.resize(points);
+  measured.curve_values.resize(points);
+  for (std::size_t i = 0; i < points; ++i) {
+    const auto row = std::ranges::lower_bound(timing.steps, course.steps[first + i], {},
+                                              &results::StepRow::step);
+    const bool is_last = i + 1 == points || row == timing.steps.end();
+    measured.curve_seconds[i] += share * (is_last ? last_seconds : row->simulated_time);
+    measured.curve_values[i] += share * course.values[first + i];
+  }
+}
+
+}  // namespace
+
+ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path folder,
+                                   ExecuteTrials execute)
+    : design_(design), folder_(std::move(folder)), execute_(std::move(execute)) {
+  Method plain = design.methods.front();
+  if (plain.coupling == Coupling::kBoth) {  // its control can't be timed
+    plain.scenario.algorithm.control = {};
+    for (scenarios::Phase& phase : plain.scenario.phase)
+      if (phase.algorithm) phase.algorithm->control = {};
+  }
+  const ResultFile file =
+      read_trial(run(plain, Purpose::kTiming, {{0, 0}}, {design.base.seed}).front());
+  const auto steps = static_cast<double>(file.summary.totals.steps_done);
+  length_ = {file.summary.totals.steps_done,
+             static_cast<double>(file.steps.back().step) / file.steps.back().epoch};
+  step_seconds_ = static_cast<double>(std::ranges::min(file.cluster.step_ns)) / 1e9;
+  ratio_ = file.summary.totals.simulated_seconds / (steps * step_seconds_) - 1;
+  collective_ = collective_of(plain.scenario, file);
+  if (const auto* workload = std::get_if<scenarios::NetworkWorkload>(&design.base.workload)) {
+    const std::int64_t samples =
+        std::llround(length_.steps_per_epoch) * workload->batch_size * clients(design.base);
+    validation_samples_ = workload->validation_samples > 0
+                              ? workload->validation_samples
+                              : std::clamp<std::int64_t>(samples / 5, 1, kMaxValidationSamples);
+  }
+}
+
+Scenario ComparisonTrials::scenario_for(const Method& method, Purpose purpose,
+                                        const Trial& trial) const {
+  Scenario scenario =
+      trial.steps == 0 ? method.scenario : stretched(method, length_, trial.steps, trial.rate);
+  scenario.name = method.name;
+  scenarios::RunConfig& run = scenario.run;
+  if (purpose == Purpose::kTiming) {
+    run.timing_only = true;
+    scenario.output = {};
+  } else if (method.coupling == Coupling::kNone) {
+    scenario.cluster = any_cluster(scenario.cluster);
+  }
+  if (trial.steps == 0) return scenario;
+  if (auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload))
+    workload->validation_samples = purpose == Purpose::kSearch ? validation_samples_ : 0;
+  const std::int64_t interval = (trial.steps + kCurvePoints - 1) / kCurvePoints;
+  run.record_every_steps = purpose == Purpose::kTiming ? interval : 1;
+  if (purpose == Purpose::kTiming) return scenario;
+  run.evaluate_every_epochs = 0;
+  run.evaluate_every_steps = purpose == Purpose::kTest ? interval : trial.steps;
+  if (!design_.options.metric.starts_with("local_"))
+    run.evaluate_local_models = sim::LocalModels::kNever;
+  return scenario;
+}
+
+std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpose,
+                                            const std::vector<Trial>& trials,
+                                            const std::vector<std::uint64_t>& seeds) {
+  const bool is_shared = purpose != Purpose::kTiming && method.coupling == Coupling::kNone;
+  const fs::path directory =
+      folder_ / (is_shared ? "trainings"
+                           : "cluster-" + short_hash(scenarios::value_of(design_.base, "cluster")));
+  TrialSweep next{{.file = directory / "trials.toml", .directory = directory}, method.name, {}};
+  next.sweep.is_retimed = is_shared;
+  next.is_built_in = method.is_built_in;
+  next.is_timing = purpose == Purpose::kTiming;
+  std::vector<description::Table> documents;
+  for (const Trial& trial : trials)
+    documents.push_back(std::get<description::Table>(
+        description::parse_document(short_toml(scenario_for(method, purpose, trial)), "").data));
+  next.sweep.base_text = print_document(take_common(documents));
+  std::string text =
+      fmt::format("base = \"trial.toml\"\naxes.seed = [{}]\n", base::joined(seeds, ", "));
+  std::vector<fs::path> paths;
+  bool is_new = false;
+  for (const Trial& trial : trials) {
+    const std::string length = trial.steps == 0 ? "whole" : std::to_string(trial.steps);
+    const std::string end = purpose == Purpose::kTiming
+                                ? "timing"
+                                : fmt::format("lr{}{}", rate_label(trial.rate),
+                                              purpose == Purpose::kTest ? "-test" : "");
+    const std::string& arm =
+        next.arms.emplace_back(fmt::format("{}-{}-{}", file_prefix(method.name), length, end));
+    text += fmt::format("[[arms]]\nname = \"{}\"\n", arm);
+    for (const description::Entry& entry : documents[next.arms.size() - 1].entries)
+      text += fmt::format("set.{} = {}\n", entry.key, print_value(entry.value));
+    for (const std::uint64_t seed : seeds) {
+      paths.push_back(directory / fmt::format("{},seed={}.h5", arm, seed));
+      is_new |= trained_steps_.emplace(paths.back(), purpose == Purpose::kTiming ? 0 : trial.steps)
+                    .second;
+    }
+  }
+  next.sweep.text = std::move(text);
+  if (is_new) execute_(next);
+  return paths;
+}
+
+std::pair<std::size_t, double> ComparisonTrials::effort() const {
+  std::pair<std::size_t, double> sum;
+  for (const auto& [path, steps] : trained_steps_) {
+    sum.first += steps > 0 ? 1 : 0;
+    sum.second += static_cast<double>(steps) / static_cast<double>(length_.steps);
+  }
+  return sum;
+}
+
+double ComparisonTrials::value_of(const ResultFile& file) {
+  if (!analysis::outcome_of(file.summary).empty()) return results::kNone;
+  if (criterion_.metric.column.empty()) {
+    criterion_ = criterion_of(design_.options, &file);
+    const analysis::Quantity& metric = criterion_.metric;
+    if ((metric.group != "evaluations" && metric.group != "metrics") || metric.within ||
+        metric.how != analysis::Reduction::kLast || metric.column.starts_with("simulated_time") ||
+        is_bytes(metric))
+      design_.options.reject("metric", fmt::format("found \"{}\"", design_.options.metric),
+                             "expected the quality of the final model, such as test_accuracy");
+  }
+  return quantity_of(file, criterion_.metric).value_or(results::kNone);
+}
+
+std::vector<fs::path> ComparisonTrials::timings(const Method& method, std::int64_t steps) {
+  std::vector<std::uint64_t> seeds = design_.fresh_seeds();
+  if (!has_random_times(method)) seeds.resize(1);
+  return run(method, Purpose::kTiming, {{steps, method.scenario.optimizer.learning_rate.peak}},
+             seeds);
+}
+
+double ComparisonTrials::least_seconds(const Method& method, std::int64_t steps) {
+  if (method.coupling == Coupling::kBoth) return static_cast<double>(steps) * step_seconds_;
+  const std::vector<fs::path> paths = timings(method, steps);
+  double sum = 0;
+  for (const fs::path& path : paths) sum += cost_of(read_trial(path)).seconds;
+  return sum / static_cast<double>(paths.size());
+}
+
+RunCost ComparisonTrials::full_cost(const Method& method, std::int64_t steps, double rate) {
+  const std::vector<fs::path> paths =
+      method.coupling == Coupling::kBoth
+          ? run(method, Purpose::kSearch, {{steps, rate}}, {design_.base.seed})
+          : timings(method, steps);
+  RunCost mean;
+  for (const fs::path& path : paths) {
+    const ResultFile file = read_trial(path);
+    // A run that has diverged stands for a whole one.
+    const double share =
+        static_cast<double>(steps) / static_cast<double>(paths.size()) /
+        static_cast<double>(std::max<std::int64_t>(1, file.summary.totals.steps_done));
+    mean.add(cost_of(file), share);
+    if (!ends_together(method.scenario) && !evaluates_one_node(method.scenario))
+      mean.add(average_cost(method.scenario, file), 1 / static_cast<double>(paths.size()));
+  }
+  return mean;
+}
+
+std::vector<double> ComparisonTrials::scores(const Method& method, std::int64_t steps,
+                                             const std::vector<double>& rates,
+                                             const std::vector<std::uint64_t>& seeds) {
+  std::vector<Trial> trials;
+  for (const double rate : rates) trials.push_back({steps, rate});
+  std::vector<double> all;
+  for (const fs::path& path : run(method, Purpose::kSearch, trials, seeds)) {
+    const double value = value_of(read_trial(path));
+    all.push_back(std::isfinite(value) ? criterion_.sign() * value : -INFINITY);
+  }
+  return all;
+}
+
+ResultFile ComparisonTrials::search_result(const Method& method, std::int64_t steps, double rate) {
+  return read_trial(run(method, Purpose::kSearch, {{steps, rate}}, {design_.base.seed}).front());
+}
+
+Measured ComparisonTrials::measure(const Method& method, std::int64_t steps, double rate) {
+  const std::vector<std::uint64_t> seeds = design_.fresh_seeds();
+  const std::vector<fs::path> trained = run(method, Purpose::kTest, {{steps, rate}}, seeds);
+  const std::vector<fs::path> timed =
+      method.coupling != Coupling::kNone
+          ? trained
+          : run(method, Purpose::kTiming, {{steps, method.scenario.optimizer.learning_rate.peak}},
+                seeds);
+  const double share = 1 / static_cast<double>(seeds.size());
+  Measured measured{steps, rate};
+  for (std::size_t s = 0; s < seeds.size(); ++s) {
+    const ResultFile training = read_trial(trained[s]), timing = read_trial(timed[s]);
+    measured.values.push_back(value_of(training));
+    if (!std::isfinite(measured.values.back())) continue;
+    RunCost own = cost_of(timing);
+    if (ends_apart(training)) own.add(average_cost(method.scenario, timing));
+    measured.cost.add(own, share);
+    add_to_curve(measured, course_of(training, criterion_.metric), timing, own.seconds, share);
+    if (s > 0) continue;
+    measured.first_seconds = own.seconds;
+    for (const ResultFile* file : {&training, &timing})
+      for (const std::string& note : file->notes)
+        if (!is_caused_by_trials(note) && std::ranges::count(measured.notes, note) == 0)
+          measured.notes.push_back(note);
+  }
+  return measured;
+}
+
+Scenario ComparisonTrials::scenario_of(const Method& method, const Measured& measured) const {
+  Scenario scenario = scenario_for(method, Purpose::kTest, {measured.steps, measured.rate});
+  scenario.cluster = method.scenario.cluster;
+  scenario.seed = design_.fresh_seeds().front();
+  return scenario;
+}
+
+bool is_noise_of_trials(const std::string& note) {
+  return is_caused_by_trials(note) ||
+         has_any(note, {kStarvedNote, kStaleNote, kUnreadNote, "callbacks aren't called"});
+}
+
+}  // namespace consim::run
