@@ -33,8 +33,5 @@ std::string count_text(std::integral auto count, const std::string& noun) {
 /// non-finite values. If there are more than `width` values, adjacent ones are averaged. Requires
 /// width >= 1.
 std::string sparkline(const std::vector<double>& values, std::size_t width);
-inline std::string small_curve(const std::vector<double>& values, std::size_t width) {
-  return sparkline(values, width);  // former name
-}
 
 }  // namespace consim::analysis

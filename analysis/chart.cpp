@@ -12,6 +12,7 @@
 #include "analysis/svg.h"
 #include "base/check.h"
 #include "base/joined.h"
+#include "base/quantity.h"
 
 namespace consim::analysis {
 
@@ -70,7 +71,7 @@ std::vector<Tick> ticks_of(const Axis& axis, const Range& range, int most) {
     ticks = axis.logarithmic ? decade_ticks(range, most) : linear_ticks(range, most);
     if (axis.bytes)
       for (Tick& tick : ticks)
-        if (!tick.text.empty()) tick.text = bytes_text(tick.at);
+        if (!tick.text.empty()) tick.text = base::bytes_text(tick.at);
     return ticks;
   }
   for (const std::string& name : axis.names)

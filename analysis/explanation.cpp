@@ -16,6 +16,7 @@
 #include "base/errors.h"
 #include "base/joined.h"
 #include "base/printable.h"
+#include "base/quantity.h"
 #include "sim/cluster/link_names.h"
 
 namespace consim::analysis {
@@ -64,9 +65,10 @@ Cells link_cells(const Explanation& explanation) {
   Cells lines = {{"busiest links", "bytes →", "bytes ←", "utilization"}};
   for (const NamedLink& link :
        std::span(explanation.links).first(std::min(kShownLinks, explanation.links.size())))
-    lines.push_back(
-        {base::printable(link_name(link)), bytes_text(static_cast<double>(link.row.bytes)),
-         bytes_text(static_cast<double>(link.row.bytes_back)), percent_text(link.row.utilization)});
+    lines.push_back({base::printable(link_name(link)),
+                     base::bytes_text(static_cast<double>(link.row.bytes)),
+                     base::bytes_text(static_cast<double>(link.row.bytes_back)),
+                     percent_text(link.row.utilization)});
   return lines;
 }
 

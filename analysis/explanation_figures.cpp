@@ -9,6 +9,7 @@
 #include "analysis/graph_layout.h"
 #include "analysis/svg.h"
 #include "base/printable.h"
+#include "base/quantity.h"
 
 namespace consim::analysis {
 namespace {
@@ -113,7 +114,8 @@ std::string draw_links(const Explanation& explanation) {
     if (is_critical || row.kind == "region-region" || explanation.links.size() <= 12)
       labels.emplace_back(
           Point{(a.x + b.x) / 2, (a.y + b.y) / 2 - 6},
-          bytes_text(static_cast<double>(row.bytes) + static_cast<double>(row.bytes_back), 3));
+          base::bytes_text(static_cast<double>(row.bytes) + static_cast<double>(row.bytes_back),
+                           3));
   }
   for (const auto& [name, at] : placed) draw_end(svg, name, at);
   for (const auto& [at, text] : labels) svg.text(at, text, {.size = 11, .anchor = "middle"});

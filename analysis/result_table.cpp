@@ -12,6 +12,7 @@
 #include <map>
 #include <numeric>
 
+#include "analysis/statistics.h"
 #include "base/joined.h"
 #include "base/quantity.h"
 #include "base/time.h"
@@ -218,25 +219,13 @@ std::vector<std::string> labels(std::span<const TableEntry> entries, std::string
   return found;
 }
 
-double mean_of(const std::vector<double>& values) {
-  double sum = 0;
-  for (const double value : values) sum += value;
-  return sum / static_cast<double>(values.size());
-}
-
 // Returns the sample standard deviation, or 0 if it is within the mean's rounding error
 // (result_table.h).
 double deviation_from(double mean, const std::vector<double>& values) {
   if (!std::isfinite(mean)) return std::numeric_limits<double>::quiet_NaN();
-  double greatest = 0, squares = 0, sizes = 0;
-  for (const double value : values) {
-    greatest = std::max(greatest, std::abs(value - mean));
-    sizes += std::abs(value);
-  }
-  if (greatest == 0) return 0;
-  // Scale by the largest difference, whose square could overflow or underflow.
-  for (const double value : values) squares += std::pow((value - mean) / greatest, 2);
-  const double deviation = greatest * std::sqrt(squares / static_cast<double>(values.size() - 1));
+  double sizes = 0;
+  for (const double value : values) sizes += std::abs(value);
+  const double deviation = deviation_of(values);
   return deviation <= std::numeric_limits<double>::epsilon() * sizes ? 0 : deviation;
 }
 

@@ -52,7 +52,6 @@ namespace consim::analysis {
 
 struct SeedMeans {
   static constexpr std::size_t kMaxPoints = 400;
-  static constexpr auto kMostPoints = kMaxPoints;  // former name
   struct Column {
     std::vector<double> mean, low, high;  ///< low, high: min and max over seeds
   };

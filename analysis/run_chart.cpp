@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "analysis/result_table.h"
+#include "analysis/statistics.h"
 #include "base/errors.h"
 #include "base/option_names.h"
 
@@ -131,8 +132,7 @@ struct Spread {
 
 Spread spread_of(const std::vector<double>& values) {
   const auto [low, high] = std::ranges::minmax(values);
-  return {std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size()),
-          low, high};
+  return {mean_of(values), low, high};
 }
 
 class Builder {

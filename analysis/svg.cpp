@@ -226,14 +226,4 @@ std::vector<Tick> decade_ticks(const Range& range, int most) {
   return ticks;
 }
 
-std::string bytes_text(double bytes, int digits) {
-  constexpr std::array kUnits = {"B", "kB", "MB", "GB", "TB", "PB"};
-  // Rounds first, because rounding may carry into the next unit.
-  const std::string rounded = fmt::format("{:.{}g}", bytes, digits);
-  std::from_chars(rounded.data(), rounded.data() + rounded.size(), bytes);
-  std::size_t unit = 0;
-  for (; std::abs(bytes) >= 1000 && unit + 1 < kUnits.size(); ++unit) bytes /= 1000;
-  return fmt::format("{:.{}g} {}", bytes, std::max(digits, 3), kUnits[unit]);
-}
-
 }  // namespace consim::analysis

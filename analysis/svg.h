@@ -104,7 +104,4 @@ struct Tick {
 std::vector<Tick> linear_ticks(const Range& range, int most);
 std::vector<Tick> decade_ticks(const Range& range, int most);
 
-/// Formats a byte count, such as "1.217 GB", rounded to `digits` >= 1 significant digits.
-std::string bytes_text(double bytes, int digits = 4);
-
 }  // namespace consim::analysis

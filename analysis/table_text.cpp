@@ -13,6 +13,7 @@
 #include "analysis/svg.h"
 #include "base/check.h"
 #include "base/printable.h"
+#include "base/quantity.h"
 
 namespace consim::analysis {
 namespace {
@@ -34,14 +35,14 @@ struct Form {
   std::optional<int> decimals;  ///< shared by all cells; empty: use style.digits
 
   std::string number(double value) const {
-    if (style.bytes) return bytes_text(value);
+    if (style.bytes) return base::bytes_text(value);
     const double shown = style.percent ? 100 * value : value;
     return decimals ? fmt::format("{:.{}f}", shown, *decimals)
                     : fmt::format("{:.{}g}", shown, style.digits);
   }
   std::string deviation(double value) const {
     if (value == 0 && !style.percent) return "0";
-    if (style.bytes) return bytes_text(value, 2);
+    if (style.bytes) return base::bytes_text(value, 2);
     return decimals ? number(value) : fmt::format("{:.2g}", value);
   }
 };

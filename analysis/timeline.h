@@ -24,7 +24,6 @@
 namespace consim::analysis {
 
 enum class ActivityKind : std::uint8_t { kCompute, kCollective, kTransfer, kWait, kAway };
-using Doing = ActivityKind;  // former name
 
 /// "compute", "collective", "transfer", "wait", "away"
 const char* to_string(ActivityKind doing);

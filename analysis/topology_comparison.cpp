@@ -9,6 +9,7 @@
 #include "analysis/aligned_text.h"
 #include "base/check.h"
 #include "base/printable.h"
+#include "base/quantity.h"
 #include "sim/cluster/nccl_sends.h"
 #include "sim/cluster/network_cost.h"
 #include "topologies/contraction.h"
@@ -30,13 +31,6 @@ std::string seconds(double value) {
   if (value < 1e-3) return fmt::format("{:.3g} us", value * 1e6);
   if (value < 1) return fmt::format("{:.3g} ms", value * 1e3);
   return value < 1e4 ? fmt::format("{:.4g} s", value) : fmt::format("{:.3g} h", value / 3600);
-}
-
-std::string bytes(double value) {
-  constexpr const char* kUnits[] = {"B", "kB", "MB", "GB", "TB"};
-  std::size_t unit = 0;
-  for (; value >= 1000 && unit + 1 < std::size(kUnits); ++unit) value /= 1000;
-  return fmt::format("{:.3g} {}", value, kUnits[unit]);
 }
 
 std::string degree(const TopologyReport& report) {
@@ -68,12 +62,13 @@ Line line_of(const TopologyReport& report, const ComparisonOptions& options) {
           number(gap(report), 4) + (report.period == 1 || !gap(report) ? "" : "*"),
           number(report.p, 4),
           n_w.empty() ? kUnknown : number(n_w.front().value, 4),
-          bytes(bytes_per_round(report, options.cost) *
-                static_cast<double>(options.cost.rounds_per_step)),
+          base::bytes_text(bytes_per_round(report, options.cost) *
+                               static_cast<double>(options.cost.rounds_per_step),
+                           3),
           seconds(round_seconds(report, options.cost)),
           found ? fmt::format("{}", found->rounds) : kUnknown,
           found ? seconds(found->seconds) : kUnknown,
-          found ? bytes(found->bytes) : kUnknown};
+          found ? base::bytes_text(found->bytes, 3) : kUnknown};
 }
 
 double seconds_with_step(const AllReduceCost& all_reduce, const GossipCost& cost) {
@@ -83,7 +78,7 @@ double seconds_with_step(const AllReduceCost& all_reduce, const GossipCost& cost
 // All-reduce has W = J: it reaches consensus in one round, and every node averages over all nodes.
 Line line_of(const AllReduceCost& all_reduce, const ComparisonOptions& options) {
   const std::string nodes = fmt::format("{}", all_reduce.nodes);
-  const std::string sent = bytes(all_reduce.bytes);
+  const std::string sent = base::bytes_text(all_reduce.bytes, 3);
   const std::string& kind = all_reduce.collective;
   return {kind.empty() ? "all-reduce" : "all-reduce (" + kind + ")",
           nodes,
@@ -150,8 +145,8 @@ std::string comparison_table(std::span<const TopologyReport> reports,
 std::string describe_cost(const TopologyReport& report, const GossipCost& cost, double fraction) {
   std::string text = fmt::format("  {:<15}{} per round with {} messages, {} sent per node", "time",
                                  seconds(round_seconds(report, cost)),
-                                 bytes(static_cast<double>(cost.message.count)),
-                                 bytes(bytes_per_round(report, cost)));
+                                 base::bytes_text(static_cast<double>(cost.message.count), 3),
+                                 base::bytes_text(bytes_per_round(report, cost), 3));
   const auto found = agreement(report, cost, fraction);
   if (!found) return text + '\n';
   text +=

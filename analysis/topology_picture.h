@@ -23,15 +23,12 @@ namespace consim::analysis {
 /// Size limits, beyond which a figure is unreadable.
 inline constexpr int kMaxDrawnNodes = 2000;
 inline constexpr int kMaxDrawnEdges = 20'000;
-inline constexpr auto kMostDrawnNodes = kMaxDrawnNodes;  // former name
-inline constexpr auto kMostDrawnEdges = kMaxDrawnEdges;  // former name
 
 struct TopologyFigure {
   const topologies::Topology& topology;
   const topologies::TopologyReport& report;
   std::vector<double> contraction = {};  ///< for a sequence: after 1, 2, … rounds
 };
-using TopologyPicture = TopologyFigure;  // former name
 
 /// Returns an SVG document. Throws InputError (key "plot") if the graph exceeds the size limits.
 std::string draw(const TopologyFigure& figure);

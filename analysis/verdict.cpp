@@ -9,6 +9,7 @@
 #include <numbers>
 #include <numeric>
 
+#include "analysis/statistics.h"
 #include "base/check.h"
 
 namespace consim::analysis {
@@ -45,10 +46,6 @@ double coverage(double bound, std::size_t arms, double nu) {
       weights += weight;
     }
   return sum / weights;
-}
-
-double mean_of_row(const std::vector<double>& values) {
-  return std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size());
 }
 
 double critical_value(const Effect& effect, std::size_t seeds) {
@@ -105,7 +102,7 @@ std::vector<Effect> paired_effects(const std::vector<std::vector<double>>& diffe
   for (std::size_t a = 0; a < arms; ++a) {
     CONSIM_ASSERT(seeds >= 1 && differences[a].size() == seeds, a, seeds);
     constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
-    effects.push_back({mean_of_row(differences[a]), kUnknown, kUnknown, arms, seeds});
+    effects.push_back({mean_of(differences[a]), kUnknown, kUnknown, arms, seeds});
     for (std::size_t s = 0; s < seeds; ++s) {
       const double error = differences[a][s] - effects[a].mean;
       squares[a] += error * error;

@@ -11,6 +11,7 @@
 #include "apps/terminal/progress.h"
 #include "base/errors.h"
 #include "base/printable.h"
+#include "base/quantity.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/loading/stored.h"
 #include "sim/results/reader.h"
@@ -54,7 +55,7 @@ std::string line_of(const PhaseSummary& phase) {
     add(rounded_count(static_cast<double>(row.distance_tests) / static_cast<double>(phase.steps()),
                       "test") +
         " per step");
-  if (row.bytes_sent >= 0) add(analysis::bytes_text(static_cast<double>(row.bytes_sent)) + " sent");
+  if (row.bytes_sent >= 0) add(base::bytes_text(static_cast<double>(row.bytes_sent)) + " sent");
   if (std::isfinite(row.simulated_seconds)) add(fmt::format("{:.6g} s", row.simulated_seconds));
   if (std::isfinite(row.test_accuracy))
     add(fmt::format("test accuracy {:.2f} %", 100 * row.test_accuracy));

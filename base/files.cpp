@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/errors.h"
+#include "base/quantity.h"
 
 namespace consim::base {
 
@@ -93,10 +94,6 @@ namespace {
 
 constexpr std::size_t kMiB = std::size_t{1} << 20;
 
-std::string size_text(std::size_t bytes) {
-  return bytes % kMiB == 0 ? fmt::format("{} MiB", bytes / kMiB) : fmt::format("{} bytes", bytes);
-}
-
 }  // namespace
 
 std::string read_text_file(const std::filesystem::path& file, std::size_t max_bytes) {
@@ -109,7 +106,8 @@ std::string read_text_file(const std::filesystem::path& file, std::size_t max_by
   std::ifstream stream(file, std::ios::binary);
   if (!stream) throw problem(std::string("can't be read: ") + std::strerror(errno));
   const auto too_large = [&] {
-    return problem("is larger than the limit of " + size_text(max_bytes));
+    return problem("is larger than the limit of " +
+                   to_string(Bytes{static_cast<std::int64_t>(max_bytes)}));
   };
   std::string text;
   // Devices and pipes don't report a size.

@@ -38,7 +38,6 @@ class PartFile {
   int descriptor() const { return descriptor_; }
   /// Renames the file to its target, replacing any existing file. Must be the last call.
   void commit();
-  void take_name() { commit(); }  // former name
 
  private:
   std::filesystem::path target_, path_;

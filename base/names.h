@@ -4,8 +4,8 @@
 //   loose_name("St. Louis") == loose_name("st louis")
 //   similar_names_note(names, "nodes")      // "Bern" and "bern" are different nodes, although …
 //
-// Case folding and canonical decomposition cover the Latin, Greek, Cyrillic and Armenian alphabets,
-// kana and Hangul. They don't depend on the locale. Bytes that aren't UTF-8 are read as Latin-1.
+// The keys use Unicode's case folding and canonical decomposition, which don't depend on the
+// locale. A name that isn't UTF-8 equals only itself.
 #pragma once
 
 #include <span>
@@ -15,10 +15,10 @@
 namespace consim::base {
 
 /// Returns a key that ignores letter case and Unicode normalization.
-std::u32string folded_name(std::string_view name);
+std::string folded_name(std::string_view name);
 
 /// Returns a key that also ignores periods, except before a digit.
-std::u32string loose_name(std::string_view name);
+std::string loose_name(std::string_view name);
 
 /// Returns a sentence that quotes the different names with the same loose_name(), or "" if there
 /// are none. `things` is what they name, in the plural. O(total length).

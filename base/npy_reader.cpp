@@ -12,6 +12,7 @@
 
 #include "base/file_kinds.h"
 #include "base/joined.h"
+#include "base/quantity.h"
 
 namespace consim::base {
 
@@ -148,7 +149,7 @@ void NpyReader::require_memory(double bytes) const {
   static const double kAll =
       static_cast<double>(sysconf(_SC_PHYS_PAGES)) * static_cast<double>(sysconf(_SC_PAGESIZE));
   if (bytes > kAll)
-    fail(fmt::format("needs {:.1f} GB, more than this machine's memory", bytes / 1e9));
+    fail(fmt::format("needs {}, more than this machine's memory", bytes_text(bytes, 3)));
 }
 
 template <class T>

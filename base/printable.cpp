@@ -1,9 +1,9 @@
 #include "base/printable.h"
 
 #include <fmt/format.h>
+#include <utf8proc.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <utility>
 
@@ -41,20 +41,8 @@ std::string without_controls(std::string_view text, bool lines) {
   return result;
 }
 
-// Returns 2 for code points in the blocks of wide characters (Unicode Standard Annex 11), else 1.
 std::size_t columns_of(char32_t code) {
-  constexpr std::array<std::pair<char32_t, char32_t>, 9> kWide = {{{0x1100, 0x115f},
-                                                                   {0x2e80, 0xa4cf},
-                                                                   {0xac00, 0xd7a3},
-                                                                   {0xf900, 0xfaff},
-                                                                   {0xfe30, 0xfe6f},
-                                                                   {0xff00, 0xff60},
-                                                                   {0xffe0, 0xffe6},
-                                                                   {0x1f300, 0x1faff},
-                                                                   {0x20000, 0x3fffd}}};
-  const bool wide = std::ranges::any_of(
-      kWide, [code](const auto& block) { return block.first <= code && code <= block.second; });
-  return wide ? 2 : 1;
+  return static_cast<std::size_t>(utf8proc_charwidth(static_cast<utf8proc_int32_t>(code)));
 }
 
 }  // namespace

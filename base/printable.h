@@ -18,8 +18,8 @@ namespace consim::base {
 std::string printable(std::string_view text);
 std::string printable_lines(std::string_view text);
 
-/// Returns the display width of printable text: two columns per East Asian wide character, one per
-/// other character.
+/// Returns the display width of printable text: two columns per East Asian wide character, none per
+/// combining mark, and one per other character.
 std::size_t columns(std::string_view text);
 
 /// Returns the longest prefix of printable text that fits in `width` columns.

@@ -194,6 +194,16 @@ std::string to_string(Bytes size) {
 std::string to_string(Bandwidth rate) { return print_with(rate.bytes_per_second, kBandwidthUnits); }
 std::string to_string(FlopRate rate) { return print_with(rate.flop_per_second, kFlopUnits); }
 
+std::string bytes_text(double bytes, int digits) {
+  constexpr std::array kUnits = {"B", "kB", "MB", "GB", "TB", "PB"};
+  // Rounds first, because rounding may carry into the next unit.
+  const std::string rounded = fmt::format("{:.{}g}", bytes, digits);
+  std::from_chars(rounded.data(), rounded.data() + rounded.size(), bytes);
+  std::size_t unit = 0;
+  for (; std::abs(bytes) >= 1000 && unit + 1 < kUnits.size(); ++unit) bytes /= 1000;
+  return fmt::format("{:.{}g} {}", bytes, std::max(digits, 3), kUnits[unit]);
+}
+
 Duration transfer_time(Bytes size, Bandwidth rate) {
   return round_seconds(static_cast<double>(size.count) / rate.bytes_per_second);
 }

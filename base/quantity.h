@@ -55,6 +55,8 @@ std::string to_string(Bytes size);
 /// Returns the shortest text that parses back to the same value: "10 Gbit/s".
 std::string to_string(Bandwidth rate);
 std::string to_string(FlopRate rate);
+/// Formats a byte count for a reader, such as "1.217 GB", with `digits` >= 1 significant digits.
+std::string bytes_text(double bytes, int digits = 4);
 
 /// Returns a / b, rounded up. Requires a >= 0 and b > 0.
 constexpr std::int64_t divide_up(std::int64_t a, std::int64_t b) { return a / b + (a % b != 0); }

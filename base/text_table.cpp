@@ -1,10 +1,14 @@
 #include "base/text_table.h"
 
+#include <iconv.h>
+
 #include <algorithm>
 #include <charconv>
 
+#include "base/errors.h"
 #include "base/file_kinds.h"
 #include "base/files.h"
+#include "base/utf8.h"
 
 namespace consim::base {
 
@@ -25,30 +29,16 @@ bool is_row_of_numbers(std::string_view line) {
          trimmed(line).find_first_of(kBlanks) != std::string_view::npos;
 }
 
-void append_utf8(char32_t sign, std::string& text) {
-  constexpr int kFirst[] = {0, 0xC0, 0xE0, 0xF0};
-  const int more = sign < 0x80 ? 0 : sign < 0x800 ? 1 : sign < 0x10000 ? 2 : 3;
-  text += static_cast<char>(kFirst[more] | static_cast<int>(sign >> (6 * more)));
-  for (int k = more - 1; k >= 0; --k)
-    text += static_cast<char>(0x80 | static_cast<int>(sign >> (6 * k) & 63));
-}
-
-// Converts UTF-16 with a byte-order mark to UTF-8. Returns any other text unchanged.
-std::string in_utf8(std::string text) {
-  const bool low_first = text.starts_with("\xFF\xFE");
-  if (!low_first && !text.starts_with("\xFE\xFF")) return text;
-  const auto unit = [&](std::size_t at) {
-    const auto low = static_cast<unsigned char>(text[at + (low_first ? 0 : 1)]),
-               high = static_cast<unsigned char>(text[at + (low_first ? 1 : 0)]);
-    return static_cast<char32_t>(high << 8 | low);
-  };
-  std::string result;
-  for (std::size_t at = 2; at + 1 < text.size(); at += 2) {
-    char32_t sign = unit(at);
-    const bool has_second = sign >> 10 == 0x36 && at + 3 < text.size();
-    if (has_second) sign = 0x10000 + ((sign & 0x3FF) << 10) + (unit(at += 2) & 0x3FF);
-    append_utf8(sign, result);
-  }
+// Converts text that begins with a byte-order mark. Returns nullopt if it isn't UTF-16.
+std::optional<std::string> utf16_to_utf8(std::string& text) {
+  std::string result(text.size() / 2 * 3, '\0');
+  char *from = text.data(), *to = result.data();
+  std::size_t unread = text.size(), room = result.size();
+  iconv_t converter = iconv_open("UTF-8", "UTF-16");
+  iconv(converter, &from, &unread, &to, &room);
+  iconv_close(converter);
+  if (unread > 0) return std::nullopt;
+  result.resize(result.size() - room);
   return result;
 }
 
@@ -56,9 +46,22 @@ std::string in_utf8(std::string text) {
 
 std::string read_table_file(const std::filesystem::path& file, std::size_t max_bytes) {
   std::string text = read_text_file(file, max_bytes);
-  refuse_signature(text, file.string(), "a text file, such as a CSV table",
-                   FileKinds::kZip | FileKinds::kDocument);
-  return in_utf8(std::move(text));
+  constexpr std::string_view kExpected = "a text file, such as a CSV table";
+  refuse_signature(text, file.string(), kExpected, FileKinds::kZip | FileKinds::kDocument);
+  if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF")) {
+    if (auto converted = utf16_to_utf8(text)) return std::move(*converted);
+    refuse_file(file.string(), "begins like UTF-16, but isn't", "save it as UTF-8");
+  }
+  const std::size_t valid = utf8_prefix(text).size();
+  if (valid == text.size()) return text;
+  refuse_signature(text, file.string(), kExpected,
+                   FileKinds::kNumpy | FileKinds::kGzip | FileKinds::kBinary);
+  const TextPlace place = place_in(text, valid);
+  throw InputError({.file = file.string(),
+                    .line = place.line,
+                    .column = place.column,
+                    .what = "isn't UTF-8",
+                    .allowed = "save it as UTF-8, which Excel calls \"CSV UTF-8\""});
 }
 
 TextTable::TextTable(std::string_view text) : lines_(text, text.size() - without_bom(text).size()) {

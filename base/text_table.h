@@ -33,8 +33,8 @@
 namespace consim::base {
 
 /// Reads a whole file. UTF-16 with a byte-order mark (Excel's "Unicode Text", PowerShell's output)
-/// is converted to UTF-8. Throws InputError like read_text_file (base/files.h), and also for binary
-/// formats such as spreadsheets, with advice on how to export them.
+/// is converted to UTF-8. Throws InputError like read_text_file (base/files.h), for text in any
+/// other encoding, and for binary formats such as spreadsheets, with advice on how to export them.
 std::string read_table_file(const std::filesystem::path& file, std::size_t max_bytes);
 
 // Iteration over the lines of a text, and line and column numbers for error messages.
@@ -48,9 +48,6 @@ std::string read_table_file(const std::filesystem::path& file, std::size_t max_b
 inline std::string_view without_bom(std::string_view text) {
   constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
   return text.substr(text.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0);
-}
-inline std::string_view without_mark(std::string_view text) {  // former name
-  return without_bom(text);
 }
 
 /// Returns the line terminator: '\r' if the text has '\r' but no '\n' (Excel's Macintosh CSV),

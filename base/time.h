@@ -40,7 +40,6 @@ inline constexpr Time kEndOfTime{Duration{std::int64_t{1} << 62}};
 
 /// Maximum modeled duration: 2^60 ns, 36 years. Adding a few of these to any time can't overflow.
 inline constexpr Duration kMaxModeledDuration{std::int64_t{1} << 60};
-inline constexpr auto kLongestModelled = kMaxModeledDuration;  // former name
 
 struct Interval {
   Time begin = kStart, end = kStart;

@@ -61,6 +61,12 @@ if(CONSIM_PYTHON)
   consim_require(Python_FOUND "Python 3.9 or later with its headers" python3-dev)
 endif()
 
+find_path(UTF8PROC_INCLUDE_DIR utf8proc.h)
+find_library(UTF8PROC_LIBRARY utf8proc)
+if(UTF8PROC_INCLUDE_DIR AND UTF8PROC_LIBRARY)
+  set(UTF8PROC_FOUND TRUE)
+endif()
+consim_require(UTF8PROC_FOUND utf8proc libutf8proc-dev)
 find_path(CHOLMOD_INCLUDE_DIR cholmod.h PATH_SUFFIXES suitesparse)
 find_library(CHOLMOD_LIBRARY cholmod)
 if(CHOLMOD_INCLUDE_DIR AND CHOLMOD_LIBRARY)
@@ -113,6 +119,10 @@ list(GET HDF5_C_HL_LIBRARIES 0 consim_hdf5_hl_library)
 # Later versions keep the functions of 1.10 under this name.
 target_compile_definitions(consim_hdf5 INTERFACE H5_USE_110_API)
 target_link_libraries(consim_hdf5 INTERFACE ${consim_hdf5_hl_library} ${consim_hdf5_library})
+
+add_library(consim_utf8proc INTERFACE)
+target_include_directories(consim_utf8proc SYSTEM INTERFACE ${UTF8PROC_INCLUDE_DIR})
+target_link_libraries(consim_utf8proc INTERFACE ${UTF8PROC_LIBRARY})
 
 add_library(consim_cholmod INTERFACE)
 target_include_directories(consim_cholmod SYSTEM INTERFACE ${CHOLMOD_INCLUDE_DIR})

@@ -1,9 +1,8 @@
-# consim_add_module(NAME HEADERS ... INTERNAL ... SOURCES ... PUBLIC ... PRIVATE ... [KIND STATIC|SHARED|MODULE])
+# consim_add_module(NAME HEADERS ... SOURCES ... PUBLIC ... PRIVATE ... [KIND STATIC|SHARED|MODULE])
 #
-# One library of the project: `consim_NAME`, alias `consim::NAME`. HEADERS are its public headers, each
-# compiled on its own by the target `consim_NAME_verify_interface_header_sets`. Includes are written from the
-# top of the tree ("topologies/mixing.h"), and a target sees only what PUBLIC and PRIVATE name. Other modules may
-# also include the INTERNAL headers, but these aren't installed, so they can change.
+# One library of the project: `consim_NAME`, alias `consim::NAME`. HEADERS are those that other modules may include, each
+# compiled on its own by the target `all_verify_interface_header_sets`. Includes are written from the top of the tree
+# ("topologies/mixing.h"), and a target sees only what PUBLIC and PRIVATE name.
 #
 # With CMAKE_UNITY_BUILD a module's sources are compiled as one unit, which takes a fraction of the time. Where the
 # anonymous namespaces of two of them have the same name, give one the property SKIP_UNITY_BUILD_INCLUSION.
@@ -60,27 +59,23 @@ function(consim_embed source function header)
   set(${source} "${output}" PARENT_SCOPE)
 endfunction()
 
-# consim_former_module(NAME FORMER): installs the module also under the name that earlier versions used.
-function(consim_former_module name former)
-  add_library(consim_${former} INTERFACE)
-  target_link_libraries(consim_${former} INTERFACE consim::${name})
-  set_target_properties(consim_${former} PROPERTIES EXPORT_NAME ${former})
-  set_property(GLOBAL APPEND PROPERTY CONSIM_MODULES ${former})
-endfunction()
-
 function(consim_add_module name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "KIND" "HEADERS;INTERNAL;SOURCES;PUBLIC;PRIVATE")
   if(NOT arg_KIND)
     set(arg_KIND STATIC)
   endif()
   set(target consim_${name})
-  set_property(GLOBAL APPEND PROPERTY CONSIM_MODULES ${name})
   add_library(${target} ${arg_KIND})
   add_library(consim::${name} ALIAS ${target})
-  target_sources(${target}
-    PRIVATE ${arg_SOURCES}
-    PUBLIC FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}" FILES ${arg_HEADERS})
+  target_sources(${target} PRIVATE ${arg_SOURCES})
+  target_include_directories(${target} PUBLIC "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>")
   target_link_libraries(${target} PUBLIC ${arg_PUBLIC} PRIVATE ${arg_PRIVATE})
   consim_compile_settings(${target})
-  set_target_properties(${target} PROPERTIES VERIFY_INTERFACE_HEADER_SETS ON EXPORT_NAME ${name})
+  set_target_properties(${target} PROPERTIES EXPORT_NAME ${name})
+
+  # The header set has its own target, since CMake would otherwise install all of it with the library.
+  add_library(${target}_interface INTERFACE)
+  target_sources(${target}_interface INTERFACE FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}" FILES ${arg_HEADERS} ${arg_INTERNAL})
+  target_link_libraries(${target}_interface INTERFACE ${target})
+  set_target_properties(${target}_interface PROPERTIES VERIFY_INTERFACE_HEADER_SETS ON)
 endfunction()

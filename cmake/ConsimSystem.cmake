@@ -4,7 +4,7 @@
 # environment. On x86-64 and on Arm, cxx-compiler 1 is a GCC that sets the search paths when the environment is activated.
 # The newest Python often lacks wheels of the package's dependencies.
 string(JOIN " " consim_conda_packages cxx-compiler=1 python=3.13 pip git fmt libboost-devel pugixml eigen zlib libarchive hdf5=1
-  tomlplusplus cli11 nlohmann_json liblapack libblas openblas libcholmod coin-or-clp)
+  tomlplusplus cli11 nlohmann_json liblapack libblas openblas libcholmod coin-or-clp libutf8proc)
 
 # consim_advice(RESULT [APT PACKAGE...] [CONDA PACKAGE...]): sets RESULT to the commands that help on this system. APT
 # lists the missing Debian packages, if installing them is enough, and CONDA those beyond the list above.

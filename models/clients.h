@@ -48,7 +48,6 @@ class ClientSampler {
   Config config_;
   sim::Rounds rounds_;
 };
-using ClientTurns = ClientSampler;  // former name
 
 /// Returns a learner with `nodes` nodes that train on the mini-batches of the sampled clients.
 /// `of_clients` is a learner with one node per client.

@@ -121,10 +121,6 @@ PartitionConfig partition_config(const NetworkLearnerConfig& config, std::int64_
 
 /// Describes the training set for partitioning. The result refers to the labels of `data`.
 PartitionInput partition_input(const NetworkLearnerConfig& config, const Dataset& data);
-inline PartitionInput deck_of(const NetworkLearnerConfig& config,
-                              const Dataset& data) {  // former name
-  return partition_input(config, data);
-}
 
 /// Loads the dataset and holds out the validation samples. Throws InputError if it can't be read.
 Dataset load(const NetworkLearnerConfig& config);

@@ -58,7 +58,6 @@ struct Iid {
 using PartitionKind =
     base::LargeVariant<std::variant<Iid, Dirichlet, DirichletByClass, ByLabel, Shards, Unequal,
                                     PartitionFile, GivenPartition>>;
-using Dealing = PartitionKind;  // former name
 
 /// How an epoch of the run relates to the nodes' passes over their shards.
 enum class Passes : std::uint8_t {
@@ -124,7 +123,6 @@ class AssignedPartition {
   SampleAssignment shards_;
   std::int64_t steps_per_epoch_ = 1;
 };
-using DealtPartition = AssignedPartition;  // former name
 
 using Partition = std::variant<IidPartition, AssignedPartition>;
 

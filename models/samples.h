@@ -55,16 +55,11 @@ struct DataShape {
     CONSIM_ASSERT(is_image(), input.size());
     return {input[0], input[1], input[2]};
   }
-  bool is_picture() const { return is_image(); }  // former name
-  ImageShape picture() const { return image(); }  // former name
 };
 
 /// Returns "" if the data are images with height and width of at least `smallest_side`, and
 /// otherwise a message that states this requirement.
 std::string needs_images(const DataShape& data, std::int64_t smallest_side);
-inline std::string needs_pictures(const DataShape& data, std::int64_t side) {  // former name
-  return needs_images(data, side);
-}
 
 /// Marks that the targets are the next tokens of the input sequence.
 struct NextTokens {};
@@ -78,7 +73,6 @@ struct Samples {
   std::int64_t size() const;
   /// Whether inputs are channels × height × width bytes. Only such inputs can be augmented.
   bool has_images() const { return shape.size() == 3 && std::holds_alternative<Bytes>(inputs); }
-  bool has_pictures() const { return has_images(); }  // former name
   bool has_text() const { return std::holds_alternative<Tokens>(inputs); }
   /// Returns the input of one sample. Requires inputs with element type T.
   template <class T>

@@ -36,6 +36,7 @@ requirements:
     - libboost-devel
     - libcholmod
     - liblapack
+    - libutf8proc
     - nlohmann_json
     - pugixml
     - pytorch  # needs the same fmt

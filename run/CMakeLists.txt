@@ -37,7 +37,6 @@ consim_add_module(run
     "${git_revision}"
   PUBLIC consim::scenarios consim::topologies consim::kernel consim::recorder consim::record
   PRIVATE consim::algorithms consim::models)
-consim_former_module(run execution)
 add_dependencies(consim_run consim_git_revision)
 target_compile_definitions(consim_run PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
 set_source_files_properties("${git_revision}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
@@ -71,5 +70,4 @@ consim_add_module(experiments
     study/study.cpp
   PUBLIC consim::analysis consim::run consim::scenarios
   PRIVATE $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>) # header-only
-consim_former_module(experiments batch)
 consim_use_profile(consim_experiments front_end)

@@ -10,6 +10,7 @@
 
 #include "base/errors.h"
 #include "base/memory.h"
+#include "base/quantity.h"
 #include "run/assembly/attack.h"
 #include "run/assembly/federated.h"
 #include "sim/algorithms/any_rule.h"
@@ -198,10 +199,10 @@ void require_scratch(const std::string& folder, std::int64_t bytes) {
   if (!error && room >= bytes) return;
   throw base::InputError(
       {.key = "run.scratch",
-       .what = fmt::format(
-           "{} {}", folder,
-           error ? "can't be used: " + error.message() : "has " + gigabytes(room) + " free"),
-       .allowed = fmt::format("expected a folder with room for {}", gigabytes(bytes))});
+       .what = fmt::format("{} {}", folder,
+                           error ? "can't be used: " + error.message()
+                                 : "has " + base::bytes_text(room, 3) + " free"),
+       .allowed = fmt::format("expected a folder with room for {}", base::bytes_text(bytes, 3))});
 }
 
 void require_addresses(const MemoryNeed& need) {
@@ -209,7 +210,8 @@ void require_addresses(const MemoryNeed& need) {
   throw base::InputError(
       {.key = "run.scratch",
        .what = fmt::format("its file of {} counts towards `ulimit -v`, which is {}",
-                           gigabytes(need.scratch), gigabytes(base::address_limit())),
+                           base::bytes_text(need.scratch, 3),
+                           base::bytes_text(base::address_limit(), 3)),
        .allowed = "raise that limit, or limit the memory with a cgroup instead"});
 }
 
@@ -235,9 +237,10 @@ std::string check_memory(const scenarios::Scenario& scenario, const Assembly& pa
   const std::string what = fmt::format(
       "the run needs about {} ({} for the nodes, {} for the workers, {} for metrics, {} for the "
       "data and libraries), and {} {}",
-      gigabytes(need.in_ram()), gigabytes(need.nodes), gigabytes(need.workers),
-      gigabytes(need.metrics), gigabytes(need.resident),
-      scenario.run.memory ? "the budget is" : "this process may use", gigabytes(budget));
+      base::bytes_text(need.in_ram(), 3), base::bytes_text(need.nodes, 3),
+      base::bytes_text(need.workers, 3), base::bytes_text(need.metrics, 3),
+      base::bytes_text(need.resident, 3),
+      scenario.run.memory ? "the budget is" : "this process may use", base::bytes_text(budget, 3));
   if (!exceeds(need, kRejectedShare)) return "run.memory: " + what;
   std::string advice = "use fewer nodes or threads, ";
   if (!scenario.run.scratch && need.in_ram() - need.nodes < budget &&

@@ -46,8 +46,6 @@ struct FastestOptions {
 /// Size limits of fastest_mixing, which takes too long on larger graphs.
 inline constexpr int kMaxFastestNodes = 500;
 inline constexpr int kMaxFastestEdges = 4000;
-inline constexpr auto kMostFastestNodes = kMaxFastestNodes;  // former name
-inline constexpr auto kMostFastestEdges = kMaxFastestEdges;  // former name
 
 /// Computes the fastest-mixing weights. Requires an undirected graph. Throws InputError (key
 /// "mixing") if the graph exceeds the size limits.

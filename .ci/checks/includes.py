@@ -20,7 +20,7 @@ class Row:
 
 
 TABLE = {
-    "base": Row(set(), {"fmt"}),
+    "base": Row(set(), {"fmt"}, {"utf8proc"}),
     "description": Row({"base"}, {"fmt"}, {"toml++"}),  # how parts describe their keys
     "topologies": Row({"base", "description"}, {"fmt", "Eigen"}, {"Boost.Graph", "Boost", "CHOLMOD", "Clp", "LAPACK", "pugixml"}),
     "learning": Row({"base", "description", "topologies", "results"}, {"fmt"}, {"oneTBB", "Eigen"}),
@@ -30,7 +30,7 @@ TABLE = {
     "results": Row({"base"}, {"fmt"}, {"HDF5"}),
     "record": Row({"base", "topologies", "learning", "kernel", "results"}, {"fmt"}, {"HDF5"}),
     "recorder": Row({"base", "topologies", "learning", "cluster", "kernel", "results"}, {"fmt"}, {"Boost"}),
-    "models": Row({"base", "description", "learning"}, {"fmt"}, {"zlib", "libarchive", "Eigen", "Boost.Locale", "Boost.Random"}),
+    "models": Row({"base", "description", "learning"}, {"fmt"}, {"zlib", "libarchive", "Eigen", "Boost.Random"}),
     "subwords": Row({"base", "models"}, {"fmt"}, {"SentencePiece"}),
     "download": Row({"base", "models"}, {"fmt"}, {"libcurl", "OpenSSL"}),
     "torch_learner": Row({"base", "learning", "models"}, {"fmt"}, {"LibTorch", "OpenBLAS"}),
@@ -46,12 +46,12 @@ TABLE = {
 }
 TABLE["apps"] = Row(set(TABLE), {"fmt"}, {"CLI11", "JSON"})
 TABLE["python"] = Row(set(TABLE) - {"models_torch", "torch_learner"}, {"fmt", "nanobind"})  # it stands in for the plugins
-FREE = ("tests/", "bench/", "fuzz/", "cmake/former/", "cmake/probe/")
+FREE = ("tests/", "bench/", "fuzz/", "cmake/probe/")
 
 PACKAGES = [
     (r"torch/|ATen/|c10/|caffe2/", "LibTorch"), (r"hdf5|H5|hdf5_hl\.h", "HDF5"), (r"toml\+\+/|toml\.hpp", "toml++"),
     (r"boost/(graph|property_map)/", "Boost.Graph"), (r"boost/random/", "Boost.Random"),
-    (r"boost/locale/", "Boost.Locale"), (r"sentencepiece_", "SentencePiece"), (r"curl/", "libcurl"), (r"openssl/", "OpenSSL"), (r"boost/", "Boost"), (r"Spectra/", "Spectra"), (r"pugixml", "pugixml"),
+    (r"utf8proc", "utf8proc"), (r"sentencepiece_", "SentencePiece"), (r"curl/", "libcurl"), (r"openssl/", "OpenSSL"), (r"boost/", "Boost"), (r"Spectra/", "Spectra"), (r"pugixml", "pugixml"),
     (r"coin/", "Clp"), (r"Eigen/CholmodSupport|(suitesparse/)?cholmod\.h", "CHOLMOD"), (r"(unsupported/)?Eigen/", "Eigen"), (r"fmt/", "fmt"), (r"Random123/", "Random123"),
     (r"(oneapi/)?tbb", "oneTBB"), (r"zlib\.h", "zlib"), (r"archive(_entry)?\.h$", "libarchive"), (r"CLI/", "CLI11"),
     (r"lapacke?\.h", "LAPACK"), (r"cblas\.h|openblas", "OpenBLAS"), (r"librsvg/|cairo", "librsvg"), (r"mpi\.h", "MPI"), (r"nanobind/", "nanobind"), (r"nlohmann/", "JSON"),

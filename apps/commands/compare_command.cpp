@@ -12,6 +12,7 @@
 #include "apps/terminal/print.h"
 #include "apps/terminal/progress.h"
 #include "base/cores.h"
+#include "base/quantity.h"
 #include "run/compare/comparison.h"
 #include "run/compare/search.h"
 #include "run/forecast.h"
@@ -50,7 +51,7 @@ int print_comparison_cost(const run::ComparisonDesign& design, const CompareOpti
   print_line(
       fmt::format("A training of the scenario's length takes roughly {} on {}, and {} of memory.",
                   clock_text(each.seconds), analysis::count_text(cores, "core"),
-                  analysis::bytes_text(static_cast<double>(each.memory))));
+                  base::bytes_text(static_cast<double>(each.memory))));
   print_line(fmt::format("The baseline alone needs at least {:.0f} such trainings ({}).",
                          effort.least, clock_text(effort.least * each.seconds)));
   print_line(fmt::format(

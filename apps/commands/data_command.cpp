@@ -15,6 +15,7 @@
 #include "base/description/tagged.h"
 #include "base/errors.h"
 #include "base/joined.h"
+#include "base/quantity.h"
 #include "models/dataset.h"
 #include "models/download.h"
 
@@ -62,10 +63,6 @@ Set find_set(const std::string& name) {
                           .suggestion = base::nearest(name, names)});
 }
 
-std::string size_text(std::int64_t bytes) {
-  return fmt::format("{:.1f} MB", static_cast<double>(bytes) / 1e6);
-}
-
 std::int64_t size_of(const Published& set) {
   std::int64_t bytes = 0;
   for (const PublishedFile& file : set.files) bytes += file.bytes;
@@ -85,7 +82,7 @@ std::optional<fs::path> place_of(const Set& set) {
 
 void list_set(const Set& set) {
   const std::optional<fs::path> place = place_of(set);
-  std::string size = size_text(size_of(set.published));
+  std::string size = base::bytes_text(size_of(set.published));
   std::string where = place ? place->string() : "not found";
   if (set.is_built_in())
     size = "built in", where = "needs no files";
@@ -205,7 +202,8 @@ int fetch_set(const FetchOptions& options) {
     const auto progress = [&](std::int64_t bytes) {
       if (on_terminal)
         live.draw({fitted(
-            {{fmt::format("{:3} % of {}", 100 * bytes / file.bytes, size_text(file.bytes)), 0},
+            {{fmt::format("{:3} % of {}", 100 * bytes / file.bytes, base::bytes_text(file.bytes)),
+              0},
              {"  " + file.name, 1}},
             room().columns)});
     };
@@ -218,7 +216,7 @@ int fetch_set(const FetchOptions& options) {
     if (!from.ends_with('/')) from += '/';
     models::download({from + file.name, path.string(), file.bytes, file.md5, progress, wait});
     live.clear();
-    print_line(fmt::format("{}  {}", path.string(), size_text(file.bytes)));
+    print_line(fmt::format("{}  {}", path.string(), base::bytes_text(file.bytes)));
   }
   return kDone;
 }

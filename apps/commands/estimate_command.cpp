@@ -19,6 +19,7 @@
 #include "base/cores.h"
 #include "base/errors.h"
 #include "base/printable.h"
+#include "base/quantity.h"
 #include "base/stop_request.h"
 #include "run/batch/halving.h"
 #include "run/batch/plan.h"
@@ -121,8 +122,8 @@ std::string core_time_text(double core_seconds) {
 void print_kind(const Kind& kind, std::size_t width) {
   print_line(fmt::format("{:<{}}  {:>4}  {:>9}  {:>8}  {:>8}", base::printable(kind.name), width,
                          kind.runs, clock_text(kind.needs.seconds),
-                         analysis::bytes_text(static_cast<double>(kind.needs.memory)),
-                         analysis::bytes_text(static_cast<double>(kind.needs.disk))));
+                         base::bytes_text(static_cast<double>(kind.needs.memory)),
+                         base::bytes_text(static_cast<double>(kind.needs.disk))));
 }
 
 /// Totals over all runs.
@@ -145,10 +146,10 @@ Total total_of(const std::vector<Kind>& kinds) {
 }
 
 void print_total(const Total& total, int threads) {
-  print_line(fmt::format(
-      "{} {}: {} with {} {}, {}, {} of disk", total.runs, total.runs == 1 ? "run" : "runs",
-      clock_text(total.seconds), threads, threads == 1 ? "thread" : "threads",
-      core_time_text(total.seconds * threads), analysis::bytes_text(total.disk)));
+  print_line(fmt::format("{} {}: {} with {} {}, {}, {} of disk", total.runs,
+                         total.runs == 1 ? "run" : "runs", clock_text(total.seconds), threads,
+                         threads == 1 ? "thread" : "threads",
+                         core_time_text(total.seconds * threads), base::bytes_text(total.disk)));
   if (total.saved_seconds == 0) return;
   const double seconds = total.seconds - total.saved_seconds;
   print_line(fmt::format("consim batch trains shared phases only once: {}, {}", clock_text(seconds),
@@ -199,7 +200,7 @@ int estimate(const EstimateOptions& options) {
     if (kind.needs.memory > kind.needs.budget)
       print_notes(
           {fmt::format("{} needs more than its memory budget of {}; see run.memory and run.scratch",
-                       kind.name, analysis::bytes_text(static_cast<double>(kind.needs.budget)))});
+                       kind.name, base::bytes_text(static_cast<double>(kind.needs.budget)))});
     std::fflush(stdout);
   }
   if (options.json) {

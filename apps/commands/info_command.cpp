@@ -17,6 +17,7 @@
 #include "base/errors.h"
 #include "base/locks.h"
 #include "base/printable.h"
+#include "base/quantity.h"
 #include "run/ending.h"
 #include "run/inputs/phase_summary.h"
 #include "sim/results/reader.h"
@@ -63,8 +64,8 @@ std::string traffic(const ResultFile& file, int nodes) {
   if (file.steps.empty()) return "";
   double sent = file.nodes.empty() ? static_cast<double>(file.steps.back().bytes_sent) : 0;
   for (const results::NodeRow& node : file.nodes) sent += static_cast<double>(node.bytes_sent);
-  return fmt::format("traffic            {}, {} per node\n", analysis::bytes_text(sent),
-                     analysis::bytes_text(sent / nodes));
+  return fmt::format("traffic            {}, {} per node\n", base::bytes_text(sent),
+                     base::bytes_text(sent / nodes));
 }
 
 std::string device_memory(const std::vector<results::NodeRow>& nodes) {

@@ -15,6 +15,7 @@
 #include "apps/terminal/print.h"
 #include "apps/terminal/progress.h"
 #include "base/cores.h"
+#include "base/quantity.h"
 #include "run/forecast.h"
 #include "run/study/study.h"
 #include "scenarios/loading/load.h"
@@ -94,7 +95,7 @@ int print_dry_run(const run::Study& study, const run::Batch& batch,
                   "Each job needs "
                   "{} of memory.",
                   clock_text(seconds), analysis::count_text(cores, "core"),
-                  analysis::bytes_text(static_cast<double>(each.memory))));
+                  base::bytes_text(static_cast<double>(each.memory))));
   return kDone;
 }
 

@@ -138,7 +138,6 @@ Format<std::string> path(const std::string& what);
 enum class Zero : std::uint8_t { kAllowed, kRefused };
 
 inline constexpr base::Duration kMaxDuration = std::chrono::hours{1000};
-inline constexpr auto kLongestDuration = kMaxDuration;  // former name
 
 Format<base::Duration> duration(Zero zero);
 Format<base::Bytes> bytes();
@@ -147,9 +146,6 @@ Format<base::FlopRate> flop_rate();
 
 /// Describes the integers in [least, most].
 Allowed integer_range(std::int64_t least, std::int64_t most);
-inline Allowed whole_numbers(std::int64_t least, std::int64_t most) {  // former name
-  return integer_range(least, most);
-}
 
 /// Format of an integer in [least, most].
 template <class Integer>
@@ -162,10 +158,6 @@ template <class Integer>
         return static_cast<Integer>(*found);
       },
       [](const Integer& number) { return Value{static_cast<std::int64_t>(number), {}}; });
-}
-template <class Integer>
-Format<Integer> whole(std::int64_t least, std::int64_t most) {  // former name
-  return integer<Integer>(least, most);
 }
 
 /// Formats alternatives as `"a", "b" or "c"`.

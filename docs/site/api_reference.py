@@ -93,7 +93,7 @@ def _class(source: list[bytes], node: ast.ClassDef) -> Iterator[str]:
     ]
     methods = []
     for name, function in sorted(functions.items(), key=lambda item: item[1].lineno):
-        if name.startswith("_") or _parts(function)[""].startswith("Former name"):
+        if name.startswith("_"):
             continue
         if any(_text(source, one).endswith("property") for one in function.decorator_list):
             attributes.append((f"{name}: {_text(source, function.returns)}", str(ast.get_docstring(function))))

@@ -45,10 +45,6 @@ struct DataFiles {
   /// it adds how to search elsewhere and, given a `name` for `consim data fetch`, how to download.
   std::string describe_search(const std::vector<std::filesystem::path>& places,
                               const std::string& name = {}) const;
-  std::string told(const std::vector<std::filesystem::path>& places,
-                   const std::string& name = {}) const {  // former name
-    return describe_search(places, name);
-  }
 };
 
 /// Returns the first folder that contains this file, or else the first folder. All files of a

@@ -32,7 +32,6 @@ class NpyArray : public base::NpyReader {
   Floats floats();
   /// Returns the values as integers. Requires !has_floats().
   std::vector<std::int64_t> integers();
-  std::vector<std::int64_t> whole_numbers() { return integers(); }  // former name
 
  private:
   NpyArray(std::shared_ptr<ZipMember> file, const std::string& name);

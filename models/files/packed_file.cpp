@@ -6,7 +6,6 @@
 #include <zlib.h>
 
 #include <algorithm>
-#include <boost/locale/utf.hpp>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -19,6 +18,7 @@
 #include "base/file_kinds.h"
 #include "base/joined.h"
 #include "base/text_table.h"
+#include "base/utf8.h"
 #include "models/files/data_files.h"
 
 namespace consim::models {
@@ -342,16 +342,12 @@ std::string read_utf8_file(const std::string& file) {
   constexpr std::size_t kMaxBytes = std::size_t{1} << 36;
   const std::vector<std::uint8_t> bytes = read_file_unpacked(file, kMaxBytes);
   std::string text(bytes.begin(), bytes.end());
-  for (auto next = text.cbegin(); next != text.cend();) {
-    const auto begin = next;
-    if (!boost::locale::utf::is_valid_codepoint(
-            boost::locale::utf::utf_traits<char>::decode(next, text.cend()))) {
-      refuse_binary_file(file);
-      throw base::InputError({.file = file,
-                              .offset = begin - text.cbegin(),
-                              .what = "isn't UTF-8",
-                              .allowed = "convert it, for example with iconv"});
-    }
+  if (const std::string_view valid = base::utf8_prefix(text); valid.size() < text.size()) {
+    refuse_binary_file(file);
+    throw base::InputError({.file = file,
+                            .offset = std::ssize(valid),
+                            .what = "isn't UTF-8",
+                            .allowed = "convert it, for example with iconv"});
   }
   text.erase(0, text.size() - base::without_bom(text).size());
   return text;

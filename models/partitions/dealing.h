@@ -51,7 +51,6 @@ struct PartitionInput {
     return {seed, base::Purpose::kPartition, place};
   }
 };
-using Deck = PartitionInput;  // former name
 
 /// The sample indices of each node, in compressed sparse row form.
 struct SampleAssignment {
@@ -66,12 +65,6 @@ struct SampleAssignment {
   }
   bool operator==(const SampleAssignment&) const = default;
 };
-using Dealt = SampleAssignment;  // former name
-
-template <class Kind>
-SampleAssignment deal(const Kind& kind, const PartitionInput& input) {  // former name
-  return assign_samples(kind, input);
-}
 
 /// Splits the first n·⌊N/n⌋ samples into n equal consecutive shards.
 SampleAssignment in_equal_parts(std::vector<std::int32_t> samples, int nodes);

@@ -53,7 +53,7 @@ def dataset(name: str, *, augment: bool = False, seed: int = 1, **keys: Any) -> 
     given = {"name": name, **keys}
     data = _engine.Data(given, seed)
     given.update({key: os.path.abspath(keys[key]) for key in ("file", "data_dir") if key in keys})  # for pickles
-    if augment and not data.has_pictures:
+    if augment and not data.has_images:
         raise _engine.InputError("augment: needs images; expected bytes (uint8) of channels × height × width")
     return Split(data, True, augment, (given, seed)), Split(data, False, False, (given, seed))
 

@@ -225,23 +225,17 @@ def _text_of(processor: Any, token: int) -> bytes:
 
 
 def to_pdf(svg: str) -> bytes:
-    return _vl_convert().svg_to_pdf(_without_units(svg))
+    import vl_convert
+
+    return vl_convert.svg_to_pdf(_without_units(svg))
 
 
 def to_png(svg: str) -> bytes:
-    return _vl_convert().svg_to_png(_without_units(svg), ppi=300)
+    import vl_convert
+
+    return vl_convert.svg_to_png(_without_units(svg), ppi=300)
 
 
 def _without_units(svg: str) -> str:
     """Removes the unit "pt": vl-convert maps pixels to points, so the figure would otherwise grow by a third."""
     return re.sub(r'\b(width|height)="([\d.]+)pt"', r'\1="\2"', svg, count=2)
-
-
-def _vl_convert() -> Any:
-    try:
-        import vl_convert
-    except ImportError:
-        raise _engine.InputError(
-            "PDF and PNG figures need a package that is missing; run pip install vl-convert-python, or write SVG"
-        ) from None
-    return vl_convert

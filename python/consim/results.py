@@ -70,7 +70,7 @@ class Result:
 
     A result can be copied, pickled and returned from a process pool. Its pickle names the file. If the file is
     temporary, the pickle holds its contents instead, and the loaded result has a temporary file of its own. A temporary
-    file is deleted with the last copy of the result, but not while a fork that has inherited it is running.
+    file is deleted with the last copy of the result in the process that made it, so keep one while a fork reads it.
 
     Attributes:
         path: The result file, as it was given. The result keeps reading that file if the working directory changes.

@@ -10,7 +10,7 @@ import dataclasses
 import difflib
 import inspect
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Union
+from typing import Any, Union
 
 from consim import _engine
 from consim._engine import Message, Outbox, Step, Variable
@@ -19,18 +19,9 @@ __all__ = ["Exchange", "Message", "Outbox", "Rule", "Step", "Variable"]
 
 Settings = Mapping[str, Union[str, float, bool, Sequence[str]]]  # keys such as {"kind": "top_k", "fraction": 0.1}
 
-# The only names that a rule can't use for its own variables and methods. Never add to them: existing rules may use any
-# other name, which must win over attributes that Rule gains.
-_HOOKS = ("exchanges", "leaves_out", "prepare", "adapt", "receive", "mixed")
-_RESERVED = (
-    *("x", "gradient", "variables", "period", "mixing", "needs"),
-    *("fixed_exchanges", "decays_parameters", "needs_new_statistics"),
-    *_HOOKS,
-)
-# Hooks that 0.1.0 lacks. It rejects their names as typos, so no rule has such a method for another purpose.
-_NEW_HOOKS = ("skip_exchanges", "receive_all", "exchanges_at")
-# Hooks whose names an existing rule may use for its helpers.
 ROUND_HOOKS = ("on_round_start", "on_round_end")
+_STEP_HOOKS = ("exchanges", "exchanges_at", "skip_exchanges", "prepare", "adapt", "receive", "receive_all", "mixed")
+_HOOKS = (*_STEP_HOOKS, *ROUND_HOOKS)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -72,7 +63,8 @@ class Rule:
     Pass a subclass, or an instance of one, to `consim.run(rule=...)`. Hyperparameters are ordinary attributes that
     `__init__` sets. The hooks are called for each node. They don't compute anything themselves, but queue operations in
     an `Outbox`, which the engine later executes in order. All state of a node lives in its `variables`: attributes
-    are shared by all nodes and aren't saved in checkpoints, so a run warns if the hooks change them.
+    are shared by all nodes and aren't saved in checkpoints, so a run warns if the hooks change them. A hook may also
+    come from a mixin that precedes `Rule` among the base classes.
 
     Attributes:
         x: The node's model parameters.
@@ -144,7 +136,7 @@ class Rule:
     fixed_exchanges: bool = False
     decays_parameters: bool = False
     needs_new_statistics: bool = False
-    adapts_by_layer: bool  # false unless set; a default here would hide a mixin's attribute of that name
+    adapts_by_layer: bool = False
 
     def exchanges(self, first: bool, periodic: bool) -> Sequence[Exchange]:
         """Lists the exchanges of a step. It is called once for each combination of arguments, not in every step.
@@ -186,7 +178,7 @@ class Rule:
     def skip_exchanges(self, step: Step) -> bool:
         """Decides whether all nodes skip the exchanges of a step, which then cost no time or traffic.
 
-        It is called once per step, not per node. Override it in the subclass of `Rule` itself, not in a mixin.
+        It is called once per step, not per node.
 
         Args:
             step: The current step. Use `step.shared_random()` for a random decision.
@@ -194,18 +186,6 @@ class Rule:
         Returns:
             True to skip the exchanges. By default, False.
         """
-        return self.leaves_out(step)
-
-    def leaves_out(self, step: Step) -> bool:
-        """Former name of `skip_exchanges`. Overrides of it are still called."""
-        owners = [kind for kind in type(self).__mro__ if issubclass(kind, Rule) and kind is not Rule]
-        former, current = ([name in vars(kind) for kind in owners] for name in ("leaves_out", "skip_exchanges"))
-        if any(former) and any(current) and former.index(True) < current.index(True):
-            if callable(vars(owners[current.index(True)])["skip_exchanges"]):
-                raise _engine.InputError(
-                    f"{owners[former.index(True)].__name__}.leaves_out: its call of super() doesn't reach "
-                    f"{owners[current.index(True)].__name__}.skip_exchanges; use skip_exchanges in both"
-                )
         return False
 
     def on_round_start(self, step: Step, out: Outbox) -> None:
@@ -277,14 +257,12 @@ class Rule:
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
-        for name, value in vars(cls).items():
-            if not callable(value) or name in (*_RESERVED, *_NEW_HOOKS) or name.startswith("_"):
-                continue
-            if difflib.get_close_matches(name, _HOOKS, 1, 0.75) and not _is_helper(cls, name):
-                meant = difflib.get_close_matches(name, [*_HOOKS, *_NEW_HOOKS], 1, 0.75)[0]
-                raise _engine.InputError(
-                    f"{cls.__name__}.{name}: unknown method; did you mean {meant!r}? If not, name it _{name}"
-                )
+        _reject_misspelled_hooks(cls, cls)
+
+    def _override(self, name: str) -> Callable[..., Any] | None:
+        """Returns the hook of this name, or None if it is the default, whose call the engine saves."""
+        hook: Callable[..., Any] = getattr(self, name)
+        return None if getattr(hook, "__func__", None) is getattr(Rule, name) else hook
 
     def _declared(self) -> dict[str, Settings | str | None]:
         """Maps the name of each variable to the settings with which it is sent."""
@@ -294,7 +272,7 @@ class Rule:
             if not isinstance(names, Collection) or not all(isinstance(name, str) for name in names):
                 raise _engine.InputError(f"{key}: found {names!r}; expected a tuple of strings")
         declared = dict(self.variables) if isinstance(self.variables, Mapping) else dict.fromkeys(self.variables)
-        taken = [name for name in declared if name in _RESERVED or (name.startswith("_") and hasattr(Rule, name))]
+        taken = [name for name in declared if hasattr(Rule, name)]
         if taken or len(declared) < len(self.variables):
             raise _engine.InputError(
                 f"variables: {taken[0] if taken else 'a name'} is already in use; choose another name"
@@ -308,42 +286,27 @@ class Rule:
         return type(self).__name__ + (f"({settings})" if settings else "")
 
 
+def _names_in(method: object) -> tuple[str, ...]:
+    """Returns the attributes and global names that a method uses."""
+    return getattr(getattr(inspect.unwrap(method), "__code__", None), "co_names", ()) if callable(method) else ()
+
+
 def _is_helper(kind: type, name: str) -> bool:
     """Returns whether another method of the class refers to this name."""
     others = (one for base in kind.__mro__ if base is not Rule for key, one in vars(base).items() if key != name)
-    return any(name in inspect.unwrap(one).__code__.co_names for one in filter(inspect.isfunction, others))
+    return any(name in _names_in(one) for one in filter(inspect.isfunction, others))
 
 
-def _receives_all(rule: Rule) -> bool:
-    """Whether a subclass of Rule overrides `receive_all`. A mixin's method of that name is not a hook."""
-    kinds = [kind for kind in type(rule).__mro__ if issubclass(kind, Rule) and kind is not Rule]
-    return any(callable(vars(kind).get("receive_all")) for kind in kinds)
-
-
-def _exchanges_at(rule: Rule) -> Callable[[Step], Sequence[Exchange]] | None:
-    """Returns the override of `exchanges_at`, unless a subclass overrides `exchanges` again. The engine calls this.
-
-    A variable, an attribute, a mixin's method or a helper of the other hooks for exchanges is not a hook."""
-    deciding = (inspect.unwrap(getattr(type(rule), name)) for name in ("exchanges", "skip_exchanges", "leaves_out"))
-    if any("exchanges_at" in one.__code__.co_names for one in deciding if inspect.isfunction(one)):
-        return None
-    for kind in type(rule).__mro__[: type(rule).__mro__.index(Rule)]:
-        method = vars(kind).get("exchanges_at")
-        if callable(method) and issubclass(kind, Rule):
-            if "exchanges" in vars(kind) and not _is_helper(kind, "exchanges"):
-                raise _engine.InputError(f"{kind.__name__}.exchanges: is never called, since exchanges_at replaces it")
-            hook: Callable[[Step], Sequence[Exchange]] = method.__get__(rule) if hasattr(method, "__get__") else method
-            return hook
-        if "exchanges" in vars(kind):
-            break
-    return None
-
-
-def _round_hook(rule: Rule, name: str) -> Callable[[Step, Outbox], None] | None:
-    """Returns the override of one of ROUND_HOOKS, or None. The engine calls this."""
-    method = getattr(rule, name)
-    is_override = inspect.ismethod(method) and method.__func__ is not getattr(Rule, name)
-    return method if is_override and not _is_helper(type(rule), name) else None
+def _reject_misspelled_hooks(kind: type, owner: type) -> None:
+    """Raises InputError if `owner`, which is `kind` or one of its bases, has an unused method named like a hook."""
+    for name, value in vars(owner).items():
+        if not callable(value) or name.startswith("_") or hasattr(Rule, name):
+            continue
+        meant = [] if _is_helper(kind, name) else difflib.get_close_matches(name, _STEP_HOOKS, 1, 0.75)
+        for hook in ["skip_exchanges"] if name == "leaves_out" else meant:
+            raise _engine.InputError(
+                f"{owner.__name__}.{name}: unknown method; did you mean {hook!r}? If not, name it _{name}"
+            )
 
 
 def _meant_hook(name: str) -> str:
@@ -356,29 +319,21 @@ def _meant_hook(name: str) -> str:
     return next(iter(synonyms or difflib.get_close_matches(name.lower(), ROUND_HOOKS, 1, 0.85)), "")
 
 
-def unused_round_hooks(rule: Rule) -> list[str]:
-    """Returns notes on helper methods that have the names of hooks. Raises InputError for a misspelled hook."""
-    kind, notes = type(rule), []
-    names = {name for base in kind.__mro__ if base is not Rule for name, one in vars(base).items() if callable(one)}
-    for name in sorted(names):
-        if name in ROUND_HOOKS and _is_helper(kind, name):
-            notes.append(f"rule: consim doesn't call {name}, since another method of the rule does")
-        elif (meant := _meant_hook(name)) and not _is_helper(kind, name):
-            raise _engine.InputError(f"rule: {name} is never called; did you mean {meant}? If not, name it _{name}")
-    return notes
-
-
-def _skip_hook(rule: Rule) -> Callable[[Step], bool] | None:
-    """Returns the most derived override of `skip_exchanges` or `leaves_out`, or None. The engine calls this.
-
-    A variable, an attribute or a mixin's method that happens to be called `skip_exchanges` is not a hook."""
-    for kind in type(rule).__mro__:
-        if kind is Rule:
-            break
-        method = vars(kind).get("skip_exchanges")
-        if callable(method) and issubclass(kind, Rule):
-            hook: Callable[[Step], bool] = method.__get__(rule) if hasattr(method, "__get__") else method
-            return hook
-        if "leaves_out" in vars(kind):
-            return rule.leaves_out
-    return None
+def require_called_hooks(rule: Rule) -> None:
+    """Raises InputError if the rule has a method that is meant as a hook, but would never be called."""
+    kind = type(rule)
+    for name in (name for name in _HOOKS if not callable(getattr(rule, name))):
+        raise _engine.InputError(f"{name}: found {getattr(rule, name)!r}; expected a method, since this is a hook")
+    for base in (base for base in kind.__mro__ if base is not Rule):
+        _reject_misspelled_hooks(kind, base)
+        for name in (name for name, value in vars(base).items() if callable(value)):
+            if (meant := _meant_hook(name)) and not _is_helper(kind, name):
+                raise _engine.InputError(f"rule: {name} is never called; did you mean {meant}? If not, name it _{name}")
+            if name in _HOOKS and kind.__mro__.index(base) > kind.__mro__.index(Rule):
+                raise _engine.InputError(
+                    f"{base.__name__}.{name}: is never called, since Rule hides it; list {base.__name__} before Rule"
+                )
+    latest = next(base for base in kind.__mro__ if vars(base).keys() & {"exchanges", "exchanges_at"})
+    if latest is not Rule and "exchanges" in vars(latest) and (hook := rule._override("exchanges_at")):
+        if "exchanges_at" not in _names_in(hook) and not _is_helper(kind, "exchanges"):  # super() leads to exchanges
+            raise _engine.InputError(f"{latest.__name__}.exchanges: is never called, since exchanges_at replaces it")

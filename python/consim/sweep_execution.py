@@ -293,7 +293,7 @@ def _version_of(output: str) -> tuple[int, int] | None:
 def _make(
     run: dict[str, Any], begin_from: list[str], work: runs.Work | parcel.Parcel, marker: str = "", progress: Any = None
 ) -> Outcome:
-    """Executes one run, possibly on another machine. Queued jobs name this function, and older ones pass a `Work`."""
+    """Executes one run, possibly on another machine."""
     if marker and (_engine.signal_is_pending() or not pathlib.Path(marker).exists()):
         return Outcome(_NOT_STARTED)
     if isinstance(work, runs.Work):

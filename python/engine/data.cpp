@@ -172,7 +172,7 @@ void bind_data(nb::module_& module) {
       .def_prop_ro("outputs", [](const Data& data) { return data.all().outputs; })
       .def_prop_ro("text", [](const Data& data) { return data.all().shape().text; })
       .def_prop_ro("statistics", &statistics)
-      .def_prop_ro("has_pictures", [](const Data& data) { return data.all().train.has_images(); });
+      .def_prop_ro("has_images", [](const Data& data) { return data.all().train.has_images(); });
   module.def("augment", &augment_images, "images"_a.noconvert(), "seed"_a, "place"_a);
   module.def(
       "network_keys",

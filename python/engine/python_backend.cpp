@@ -32,15 +32,15 @@ nb::object formula_of(const sim::Optimizer& optimizer) {
 
 const char* name_of(sim::Function function) {
   switch (function) {
-    case sim::Function::kProduct:
+    case sim::Function::kMultiply:
       return "product";
-    case sim::Function::kGreatest:
+    case sim::Function::kMaximum:
       return "maximum";
-    case sim::Function::kOverRoot:
+    case sim::Function::kDivSqrt:
       return "over_root";
     case sim::Function::kSign:
       return "sign";
-    case sim::Function::kUnit:
+    case sim::Function::kNormalize:
       break;
   }
   return "unit";

@@ -48,8 +48,6 @@ const std::map<std::string, Needs>& needs() {
   return kAll;
 }
 
-nb::module_ rule_module() { return nb::module_::import_("consim.rule"); }
-
 // Lets the hooks within its lifetime use the terms of these messages.
 struct Receiving {
   explicit Receiving(std::span<const sim::Received> messages) {
@@ -78,7 +76,7 @@ class RuleAdapter final : public sim::Rule {
       reject_value("period", rule_.attr("period"), "expected an integer of at least 1");
     decays_parameters_ = flag_of(rule_, "decays_parameters");
     needs_new_statistics_ = flag_of(rule_, "needs_new_statistics");
-    adapts_by_layer_ = nb::getattr(rule_, "adapts_by_layer", nb::none()).is(nb::bool_(true));
+    adapts_by_layer_ = flag_of(rule_, "adapts_by_layer");
     mixing_ = mixing_of(rule_.attr("mixing"), variables);
     declared_ = variables;
     for (nb::handle need : rule_.attr("needs")) {
@@ -94,12 +92,11 @@ class RuleAdapter final : public sim::Rule {
     adapt_ = rule_.attr("adapt");
     receive_ = overridden_hook("receive");
     mixed_ = overridden_hook("mixed");
-    if (nb::cast<bool>(rule_module().attr("_receives_all")(rule_)))
-      receive_all_ = rule_.attr("receive_all");
-    const nb::object hook = rule_module().attr("_skip_hook")(rule_);
-    if (!hook.is_none()) skip_exchanges_ = hook;
-    round_start_ = round_hook("on_round_start");
-    round_end_ = round_hook("on_round_end");
+    receive_all_ = overridden_hook("receive_all");
+    skip_exchanges_ = overridden_hook("skip_exchanges");
+    exchanges_at_ = overridden_hook("exchanges_at");
+    round_start_ = overridden_hook("on_round_start");
+    round_end_ = overridden_hook("on_round_end");
     read_exchanges();
     instances.attr("watch")(rule_);
   }
@@ -221,9 +218,7 @@ class RuleAdapter final : public sim::Rule {
 
   // Until a rule with `exchanges_at` is scheduled, it has exchanges that pass all checks.
   void read_exchanges() {
-    const nb::object hook = rule_module().attr("_exchanges_at")(rule_);
-    if (!hook.is_none()) {
-      exchanges_at_ = hook;
+    if (exchanges_at_) {
       exchanges_[place({false, true})] = exchanges_[place({true, true})] = {sim::Exchange{}};
       return;
     }
@@ -284,14 +279,9 @@ class RuleAdapter final : public sim::Rule {
     return sim::RelaySums{carried};
   }
 
-  // Returns a hook, or null if the class does not override it, so that the call can be skipped.
+  // Returns a hook, or null if the rule does not override it, so that the call can be skipped.
   nb::object overridden_hook(const char* name) const {
-    const nb::object base = rule_module().attr("Rule").attr(name);
-    return rule_.type().attr(name).is(base) ? nb::object() : nb::object(rule_.attr(name));
-  }
-
-  nb::object round_hook(const char* name) const {
-    const nb::object hook = rule_module().attr("_round_hook")(rule_, name);
+    const nb::object hook = rule_.attr("_override")(name);
     return hook.is_none() ? nb::object() : hook;
   }
 
@@ -337,10 +327,9 @@ PythonRule::PythonRule(nb::object instances)
     : instances_(std::move(instances)),
       name_(nb::cast<std::string>(instances_.attr("rule").attr("_name")())),
       is_protocol_(nb::cast<bool>(instances_.attr("is_protocol"))),
-      fixed_exchanges_(
-          is_protocol_ || flag_of(instances_.attr("rule"), "fixed_exchanges") ||
-          nb::cast<bool>(rule_module().attr("_receives_all")(instances_.attr("rule"))) ||
-          nb::str("relay_sums").equal(instances_.attr("rule").attr("mixing"))),
+      fixed_exchanges_(is_protocol_ || flag_of(instances_.attr("rule"), "fixed_exchanges") ||
+                       !instances_.attr("rule").attr("_override")("receive_all").is_none() ||
+                       nb::str("relay_sums").equal(instances_.attr("rule").attr("mixing"))),
       decays_parameters_(flag_of(instances_.attr("rule"), "decays_parameters")) {}
 
 PythonRule::~PythonRule() {

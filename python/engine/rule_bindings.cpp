@@ -75,12 +75,6 @@ void combine(Outbox& outbox, Variable out, const nb::args& terms, const nb::kwar
   outbox.combine(out.id, all, slice_of(nb::cast<std::optional<std::pair<int, int>>>(fragment)));
 }
 
-// Binds former names as aliases of the current ones.
-void keep_former_names(nb::handle type,
-                       std::initializer_list<std::pair<const char*, const char*>> names) {
-  for (const auto& [former, now] : names) nb::setattr(type, former, nb::getattr(type, now));
-}
-
 void bind_elementwise(nb::class_<Outbox>& type) {
   using sim::Function;
   const auto binary = [](Function function) {
@@ -106,12 +100,7 @@ void bind_elementwise(nb::class_<Outbox>& type) {
       .def("sign", unary(Function::kSign), kInHook, "out"_a, "a"_a,
            "Takes the elementwise sign: out ← sign(a).")
       .def("normalize", unary(Function::kNormalize), kInHook, "out"_a, "a"_a,
-           "Scales to unit norm: out ← a / ‖a‖₂.")
-      // These two are not plain aliases, since their keyword has its former name too.
-      .def("greatest", binary(Function::kMaximum), kInHook, "out"_a, "a"_a, "b"_a, "least"_a = 0.0,
-           "Former name of `maximum`.")
-      .def("over_root", binary(Function::kDivSqrt), kInHook, "out"_a, "a"_a, "b"_a, "least"_a = 0.0,
-           "Former name of `div_sqrt`.");
+           "Scales to unit norm: out ← a / ‖a‖₂.");
 }
 
 constexpr const char* kCombineDoc =
@@ -161,7 +150,6 @@ void bind_outbox(nb::module_& module) {
           "Compresses a variable in place, with the compressor that `Rule.variables` gives it. "
           "Low-rank compression keeps its factors in the variable `factors`.");
   bind_elementwise(type);
-  keep_former_names(type, {{"forget", "zero"}, {"product", "multiply"}, {"unit", "normalize"}});
 }
 
 // Wraps a member of RuleStep that depends on the learning rate, and records that it is read.
@@ -260,10 +248,6 @@ void bind_step(nb::module_& module) {
       .def("shared_random", &RuleStep::shared_random, "k"_a = 0,
            "Like `random`, but identical on all nodes.");
   bind_round(type);
-  keep_former_names(type, {{"per_rate", "div_lr"},
-                           {"per_last_rate", "div_last_lr"},
-                           {"change_of_rate", "lr_ratio"},
-                           {"common_random", "shared_random"}});
 }
 
 void bind_variable(nb::module_& module) {
@@ -299,7 +283,6 @@ void bind_rules(nb::module_& module) {
       .def_ro("sender", &sim::Received::from, "Index of the sending node.")
       .def_ro("index", &sim::Received::place,
               "Position of the sender among the node's senders in ascending order, from 0.")
-      .def_ro("place", &sim::Received::place, "Former name of `index`.")
       .def_ro("weight", &sim::Received::weight, "Mixing weight w_ij of the sender.")
       .def(
           "has",

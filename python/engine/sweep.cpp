@@ -228,7 +228,7 @@ class Sweep {
                                                                   : "model="));
   }
 
-  // Returns the first argument of sweep_execution._make, whose keys queued jobs rely on.
+  // Returns the first argument of sweep_execution._make.
   static nb::dict task_of_run(const run::Batch& batch, const run::PlannedRun& one) {
     nb::dict entry;
     entry["arm"] = batch.point_of(one).arm;

@@ -9,6 +9,7 @@
 
 #include "base/errors.h"
 #include "base/memory.h"
+#include "base/quantity.h"
 
 namespace consim::run {
 namespace {
@@ -90,14 +91,10 @@ bool exceeds_budget(const scenarios::Scenario& scenario, std::int64_t bytes,
 
 std::string budget_clause(const scenarios::Scenario& scenario) {
   return (scenario.run.memory ? "the budget is " : "this process may use ") +
-         gigabytes(memory_budget(scenario));
+         base::bytes_text(memory_budget(scenario), 3);
 }
 
 }  // namespace
-
-std::string gigabytes(std::int64_t bytes) {
-  return fmt::format("{:.{}f} GB", static_cast<double>(bytes) / 1e9, bytes < 1'000'000'000 ? 3 : 1);
-}
 
 std::int64_t memory_budget(const scenarios::Scenario& scenario) {
   return scenario.run.memory ? scenario.run.memory->count : base::usable_memory();
@@ -110,7 +107,7 @@ void check_workload_memory(const scenarios::Scenario& scenario, std::int64_t byt
   throw base::InputError(
       {.key = is_quadratic ? "workload.dimension" : "run.memory",
        .what = fmt::format("the run needs about {} for the data and libraries alone, and {}",
-                           gigabytes(bytes + resident), budget_clause(scenario)),
+                           base::bytes_text(bytes + resident, 3), budget_clause(scenario)),
        .allowed = "use a smaller workload, or set a larger run.memory to try anyway"});
 }
 
@@ -129,7 +126,7 @@ void check_node_memory(const scenarios::Scenario& scenario) {
       {.key = "topology",
        .what = fmt::format("the run needs at least {} of memory for its {} nodes and their edges, "
                            "besides the models, data and libraries, and {}",
-                           gigabytes(bytes), count, budget_clause(scenario)),
+                           base::bytes_text(bytes, 3), count, budget_clause(scenario)),
        .allowed = "use fewer nodes or a sparser graph, or set a larger run.memory to try anyway"});
 }
 

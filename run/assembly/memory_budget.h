@@ -12,9 +12,6 @@ namespace consim::run {
 /// A run is rejected if it needs more than this multiple of its budget.
 inline constexpr double kRejectedShare = 1.25;
 
-/// Formats a size for a message, as in "0.250 GB".
-std::string gigabytes(std::int64_t bytes);
-
 /// Returns run.memory, or else what the machine, the cgroup and the Slurm job allow.
 std::int64_t memory_budget(const scenarios::Scenario& scenario);
 

@@ -15,6 +15,7 @@
 #include "analysis/svg.h"
 #include "base/joined.h"
 #include "base/printable.h"
+#include "base/quantity.h"
 #include "run/answers/answer_files.h"
 #include "run/batch/shared_folder.h"
 #include "run/compare/search.h"
@@ -118,7 +119,7 @@ class ComparisonWriter {
                is_reference ? "-" : difference_text(answer_, row.difference, row.margin),
                cell_text(runs.cost.seconds),
                fmt::format("{:.2f}", speedup(row)),
-               analysis::bytes_text(runs.cost.bytes, 3),
+               base::bytes_text(runs.cost.bytes, 3),
                cells.back()};
     }
     if (design_.has_budget())

@@ -9,6 +9,7 @@
 #include <tuple>
 #include <utility>
 
+#include "analysis/statistics.h"
 #include "analysis/training_faults.h"
 #include "analysis/verdict.h"
 #include "base/errors.h"
@@ -18,19 +19,11 @@
 namespace consim::run {
 namespace {
 
+using analysis::deviation_of;
+using analysis::mean_of;
 using Numbers = std::vector<double>;
 
 constexpr std::int64_t kMaxBudgetLength = 100;  // times the scenario's
-
-double mean_of_seeds(const Numbers& values) {
-  return std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size());
-}
-
-double deviation_of_seeds(const Numbers& values) {
-  double squares = 0;
-  for (const double value : values) squares += std::pow(value - mean_of_seeds(values), 2);
-  return std::sqrt(squares / static_cast<double>(values.size() - 1));
-}
 
 Numbers gains_over(const Numbers& reference, Numbers values, double sign = 1) {
   for (std::size_t s = 0; s < values.size(); ++s) values[s] = sign * (values[s] - reference[s]);
@@ -125,13 +118,12 @@ class MethodSearch {
     tuned.scores = trials_.scores(method, steps, {tuned.rate}, design_.search_seeds());
     for (auto rate = std::ranges::find(rates, tuned.rate); rate != rates.begin();) {
       --rate;
-      const bool is_stable = std::isfinite(mean_of_seeds(tuned.scores));
+      const bool is_stable = std::isfinite(mean_of(tuned.scores));
       if (is_stable && trials_.scores(method, steps, {*rate}, {design_.base.seed}).front() < close)
         break;
       const Numbers scores = trials_.scores(method, steps, {*rate}, design_.search_seeds());
-      if (mean_of_seeds(scores) > mean_of_seeds(tuned.scores))
-        tuned = {*rate, scores, rate == rates.begin()};
-      if (std::isfinite(mean_of_seeds(tuned.scores))) break;
+      if (mean_of(scores) > mean_of(tuned.scores)) tuned = {*rate, scores, rate == rates.begin()};
+      if (std::isfinite(mean_of(tuned.scores))) break;
     }
     return tuned;
   }
@@ -142,7 +134,7 @@ class MethodSearch {
   bool test(MethodAnswer& row, std::int64_t steps, const TunedRate& tuned) {
     row.measured = trials_.measure(row.method, steps, tuned.rate);
     row.is_rate_at_edge = tuned.is_at_edge;
-    row.value = mean_of_seeds(row.measured->values);
+    row.value = mean_of(row.measured->values);
     ++row.attempts;
     if (!std::isfinite(row.value)) return false;
     const analysis::Effect effect = analysis::paired_effects(
@@ -165,8 +157,7 @@ class MethodSearch {
     static_cast<Criterion&>(answer_) = trials_.criterion();
     answer_.set_tolerance(design_.tolerance, climbed.scores.front());  // until the fresh seeds tell
     reference_ = with_all_seeds(baseline_, steps, climbed);
-    require(std::isfinite(mean_of_seeds(reference_.scores)),
-            "diverges at all rates that were tried");
+    require(std::isfinite(mean_of(reference_.scores)), "diverges at all rates that were tried");
     const results::ResultFile first = trials_.search_result(baseline_, steps, reference_.rate);
     require(!analysis::stays_at_chance(first), "stays at chance accuracy");
     for (const Method& method : design_.methods)
@@ -177,7 +168,7 @@ class MethodSearch {
                                "expected a metric that all methods share, such as one of metrics=");
     MethodAnswer& row = answer_.reference = {baseline_};
     row.measured = trials_.measure(baseline_, steps, reference_.rate);
-    const double value = mean_of_seeds(row.measured->values);
+    const double value = mean_of(row.measured->values);
     require(std::isfinite(value),
             fmt::format("diverges with a fresh seed at its tuned rate of {}", reference_.rate));
     answer_.set_tolerance(design_.tolerance, value);
@@ -188,7 +179,7 @@ class MethodSearch {
 
   // With one seed, a score this far below the target may still be bad luck.
   double near_miss() const {
-    const double slack = std::max(answer_.tolerance, 2 * deviation_of_seeds(reference_.scores));
+    const double slack = std::max(answer_.tolerance, 2 * deviation_of(reference_.scores));
     return reference_.scores.front() - answer_.tolerance - slack;
   }
 
@@ -198,8 +189,8 @@ class MethodSearch {
     if (tuned.scores.front() < near_miss()) return std::nullopt;
     tuned = with_all_seeds(method, steps, tuned);
     const Numbers gains = gains_over(reference_.scores, tuned.scores);
-    const double error = deviation_of_seeds(gains) / std::sqrt(static_cast<double>(gains.size()));
-    if (mean_of_seeds(gains) - error >= -answer_.tolerance) return tuned;
+    const double error = deviation_of(gains) / std::sqrt(static_cast<double>(gains.size()));
+    if (mean_of(gains) - error >= -answer_.tolerance) return tuned;
     return std::nullopt;
   }
 
@@ -379,14 +370,14 @@ class MethodSearch {
                               : method == &baseline_
                                   ? reference_
                                   : with_all_seeds(*method, steps, climb(*method, steps));
-      if (std::isfinite(mean_of_seeds(tuned.scores))) test(row, steps, tuned);
+      if (std::isfinite(mean_of(tuned.scores))) test(row, steps, tuned);
       if (!std::isfinite(row.value))
         row = {*method, steps == 0 ? MethodStatus::kTooCostly : MethodStatus::kDiverged};
       else if (const double share = budget_share(row.measured->cost); share > 1.02)
         note_once(fmt::format(
             "The cost of {} depends on its training, and came to {:.2f} times the budget.",
             method->name, share));
-      score[method->name] = row.measured ? mean_of_seeds(tuned.scores) : -INFINITY;
+      score[method->name] = row.measured ? mean_of(tuned.scores) : -INFINITY;
     }
     award_by_accuracy(*std::ranges::max_element(
         answer_.methods, {}, [&](const MethodAnswer& row) { return score[row.method.name]; }));

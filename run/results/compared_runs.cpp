@@ -16,6 +16,7 @@
 #include "base/errors.h"
 #include "base/joined.h"
 #include "base/option_names.h"
+#include "base/quantity.h"
 #include "run/assembly/phases.h"
 #include "run/batch/tuning.h"
 #include "run/inputs/stored_run.h"
@@ -305,7 +306,7 @@ void note_overshoot(const std::vector<ComparedRun>& runs, bool is_time,
       budgets[static_cast<double>(stop.bytes_sent->count)].emplace(*used, stem_of(run));
   }
   const auto text = [&](double amount) {
-    return is_time ? fmt::format("{:.4g} s", amount) : analysis::bytes_text(amount);
+    return is_time ? fmt::format("{:.4g} s", amount) : base::bytes_text(amount);
   };
   for (const auto& [budget, used] : budgets) {
     const auto &least = *used.begin(), &most = *used.rbegin();

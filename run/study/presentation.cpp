@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "analysis/svg.h"
+#include "base/quantity.h"
 
 namespace consim::run {
 namespace {
@@ -35,7 +36,7 @@ Cells row_of(const StudyAnswer& answer, std::string label, const StudyArm& arm, 
                                : arm.status,
           cell_text(arm.train_loss, 4),
           cell_text(arm.rounds),
-          std::isfinite(arm.bytes_sent) ? analysis::bytes_text(arm.bytes_sent, 3) : "-",
+          std::isfinite(arm.bytes_sent) ? base::bytes_text(arm.bytes_sent, 3) : "-",
           cell_text(arm.simulated_seconds, 4)};
 }
 

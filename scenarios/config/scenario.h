@@ -73,7 +73,6 @@ using DeviceChoice = std::variant<std::string, sim::Device>;
 
 /// Maximum number of nodes with Sharing::kFlows, where routes take 8 bytes per pair of nodes.
 inline constexpr int kMaxFlowNodes = 8192;
-inline constexpr auto kMostFlowingNodes = kMaxFlowNodes;  // former name
 
 inline constexpr const char* kDefaultLink = sim::kAutoLink;
 

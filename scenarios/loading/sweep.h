@@ -123,7 +123,6 @@ struct Trials {
 };
 
 inline constexpr std::size_t kMaxSweepPoints = 10'000;
-inline constexpr auto kMostPoints = kMaxSweepPoints;  // former name
 
 /// Specifies which sweep to load, and how to modify and filter it.
 struct SweepRequest {

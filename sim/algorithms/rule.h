@@ -138,11 +138,6 @@ struct RuleStep {
   double random(std::uint32_t k = 0) const;
   /// Like random, but identical on all nodes.
   double shared_random(std::uint32_t k = 0) const;
-
-  double per_rate(double part) const { return div_lr(part); }                   // former name
-  double per_last_rate(double part) const { return div_last_lr(part); }         // former name
-  double change_of_rate() const { return lr_ratio(); }                          // former name
-  double common_random(std::uint32_t k = 0) const { return shared_random(k); }  // former name
 };
 
 // Synchronous mixing schemes, which define how a node combines its variables with those it
@@ -274,22 +269,6 @@ std::optional<Refusal> check_doubly_stochastic(const topologies::Topology& topol
 std::optional<Refusal> check_connected(const topologies::Topology& topology);
 /// Requires W = J, the uniform average of all nodes.
 std::optional<Refusal> check_uniform_w(const topologies::Topology& topology);
-
-inline std::optional<Refusal> own_momentum(const Optimizer& optimizer) {  // former name
-  return check_no_momentum(optimizer);
-}
-inline std::optional<Refusal> changing_w(const topologies::Topology& topology) {  // former name
-  return check_fixed_w(topology);
-}
-inline std::optional<Refusal> not_doubly_stochastic(const topologies::Topology& t) {  // former name
-  return check_doubly_stochastic(t);
-}
-inline std::optional<Refusal> disconnected(const topologies::Topology& topology) {  // former name
-  return check_connected(topology);
-}
-inline std::optional<Refusal> other_than_mean(const topologies::Topology& t) {  // former name
-  return check_uniform_w(t);
-}
 
 /// Base class of update rules. The defaults gossip x once per step, after adapt.
 class Rule {

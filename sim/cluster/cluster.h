@@ -88,9 +88,6 @@ base::Duration compute_time(const Cluster& cluster, base::NodeId node, std::uint
 
 /// Returns the cluster restricted to `nodes`, to compute the cost of collectives among them.
 Cluster subcluster(const Cluster& cluster, const std::vector<base::NodeId>& nodes);
-inline Cluster some_of(const Cluster& cluster, const std::vector<base::NodeId>& nodes) {
-  return subcluster(cluster, nodes);  // former name
-}
 
 /// Returns the cost of an average through the server: all n nodes upload m bytes, and then all
 /// download the mean. With the server's bandwidth S, each direction takes o + α + max(m/B, nm/S).

@@ -91,7 +91,7 @@ class LinkFinder {
     if (const auto exact = std::ranges::find(names, name); exact != names.end())
       return {{main_kind_, static_cast<int>(exact - names.begin())}};
     LinkEnds found;
-    const std::u32string key = base::folded_name(name);
+    const std::string key = base::folded_name(name);
     for (std::size_t i = 0; i < names.size(); ++i)
       if (base::folded_name(names[i]) == key) found.push_back({main_kind_, static_cast<int>(i)});
     return found;

@@ -253,7 +253,6 @@ class Outbox {
   void zero(Variable variable) {
     if (learning_) intents_.push_back(Forget{variable});
   }
-  void forget(Variable variable) { zero(variable); }  // former name
   void send(NodeId to, Tag tag, VariableSet variables = kModel, std::uint32_t numbers = 0) {
     send(Send{to, tag, variables, numbers});
   }

@@ -38,7 +38,7 @@ void Phases::begin_step(NodeId node, std::uint32_t step, Outbox& outbox) {
   if (phase > 0 && step == begins_[phase]) {
     const VariableSet kept = algorithm.taken_over();
     algorithms_[phase - 1]->variables().for_each([&](Variable variable) {
-      if (!kept.has(variable)) outbox.forget(variable);
+      if (!kept.has(variable)) outbox.zero(variable);
     });
   }
   begun_ = std::max(begun_, phase + 1);

@@ -33,7 +33,6 @@ class MessageLog final : public sim::ActivityObserver {
     std::uint16_t count = 1;
     bool is_random = false;
   };
-  using Pieces = Fragments;  // former name
   struct Config {
     std::filesystem::path folder;
     std::vector<topologies::Edge> edges;
@@ -68,7 +67,5 @@ class MessageLog final : public sim::ActivityObserver {
   sim::ActivityObserver* next_;
   std::optional<std::string> failure_;
 };
-
-using Overheard = MessageLog;  // former name
 
 }  // namespace consim::record

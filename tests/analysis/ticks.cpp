@@ -1,5 +1,6 @@
 // Marks of axes.
 #include "analysis/svg.h"
+#include "base/quantity.h"
 
 #include <boost/test/unit_test.hpp>
 #include <cmath>
@@ -45,10 +46,10 @@ BOOST_AUTO_TEST_CASE(a_narrow_panel_has_two_ticks_too) {
 }
 
 BOOST_AUTO_TEST_CASE(rounded_bytes_have_no_exponent) {
-  BOOST_TEST(bytes_text(987e6, 2) == "990 MB");
-  BOOST_TEST(bytes_text(997e6, 2) == "1 GB");
-  BOOST_TEST(bytes_text(1.54e6, 2) == "1.5 MB");
-  BOOST_TEST(bytes_text(-1.2171e9) == "-1.217 GB");
+  BOOST_TEST(consim::base::bytes_text(987e6, 2) == "990 MB");
+  BOOST_TEST(consim::base::bytes_text(997e6, 2) == "1 GB");
+  BOOST_TEST(consim::base::bytes_text(1.54e6, 2) == "1.5 MB");
+  BOOST_TEST(consim::base::bytes_text(-1.2171e9) == "-1.217 GB");
 }
 
 // Of any range: at least two ticks, in it, in order, not many more than were asked for, and equally

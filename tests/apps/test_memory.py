@@ -146,7 +146,7 @@ class Memory(program.ProgramTest):
         scenario = self.scenario(TOO_LARGE)
         done = program.consim("run", scenario, "--threads", 2, cwd=self.folder, preexec_fn=limit_addresses)
         self.assertEqual(done.returncode, 2, done.stderr)
-        self.assertRegex(done.stderr, r"run.memory: the run needs about \d\d\.\d GB .* may use (10|\d)\.\d GB")
+        self.assertRegex(done.stderr, r"run.memory: the run needs about \d\d(\.\d)? GB .* may use (10|\d)(\.\d+)? GB")
         self.assertNotIn("run.scratch", done.stderr)  # mapped files count towards this limit
         self.refused("run", scenario, "--set", "run.memory=10 GB", "-o", self.folder / "no.h5", says=["run.scratch"])
         done = program.consim("estimate", scenario, "--json", "--threads", 2, preexec_fn=limit_addresses)

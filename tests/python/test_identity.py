@@ -130,7 +130,7 @@ CHANGES = [
         "train = Files(); train.root = pathlib.Path('/data/$')",
     ),
     ("rule", "class R(consim.Rule): period = $\nrule = R"),
-    ("rule.code", "class R(consim.Rule):\n def leaves_out(self, step): return step.done == $\nrule = R"),
+    ("rule.code", "class R(consim.Rule):\n def skip_exchanges(self, step): return step.done == $\nrule = R"),
 ]
 
 # The same with changes that don't affect training.
@@ -346,7 +346,7 @@ class StoredResults(unittest.TestCase):
 
     def test_a_run_resumes_from_its_checkpoint_only_if_it_is_the_same(self):
         text = (
-            "import os, signal\nclass Stops(consim.Rule):\n def leaves_out(self, step):\n"
+            "import os, signal\nclass Stops(consim.Rule):\n def skip_exchanges(self, step):\n"
             "  if step.done == 20 and os.environ.pop('STOP', ''): signal.raise_signal(signal.SIGINT)\n  return False\n"
             "rule = Stops; torch.manual_seed(0); model = nn.Linear(4, 2)\n"
         )
@@ -366,7 +366,7 @@ class StoredResults(unittest.TestCase):
         self.assertEqual(resumed.summary["trajectory_hash"], run().summary["trajectory_hash"])
 
     def test_a_changed_environment_variable_of_a_rule_gets_a_warning(self):
-        text = "import os\nclass rule(consim.Rule):\n def leaves_out(self, step): return os.environ['SKIP'] == 'yes'"
+        text = "import os\nclass rule(consim.Rule):\n def skip_exchanges(self, step): return os.environ['SKIP'] == 'yes'"
         how = {"rule": program(text)["rule"], "set": {"run.steps": 2}, "output": self.folder / "run.h5", "resume": True}
         self.addCleanup(os.environ.pop, "SKIP")
         os.environ["SKIP"] = "no"

@@ -172,7 +172,7 @@ class Estimate(unittest.TestCase):
         self.assertGreater(needs.disk, state)  # the checkpoint
         self.assertEqual((needs.budget, needs.steps), (8 * 10**9, 4))
         self.assertGreater(needs.seconds, 0)
-        with self.assertRaisesRegex(consim.InputError, r"run.memory: the run needs about 5\d.\d GB .* is 8.0 GB"):
+        with self.assertRaisesRegex(consim.InputError, r"run.memory: the run needs about 5\d(\.\d)? GB .* is 8 GB"):
             consim.run(SCENARIO, **arguments, threads=2)
 
     def test_the_logits_of_a_language_model_count_towards_the_budget(self):
@@ -182,8 +182,8 @@ class Estimate(unittest.TestCase):
         keys = {"workload.batch_size": 1, "run.memory": "1 MB"}
         with self.assertRaises(consim.InputError) as caught:
             consim.run(SCENARIO, loss=lambda z, y: F.cross_entropy(z.transpose(1, 2), y), **arguments, set=keys)
-        workers = float(str(caught.exception).split(" GB for the workers")[0].split()[-1])
-        self.assertGreater(workers, 2 * 0.082)  # the logits and their softmax
+        workers = float(str(caught.exception).split(" MB for the workers")[0].split()[-1])
+        self.assertGreater(workers, 2 * 82)  # the logits and their softmax
 
     def test_a_small_run_is_tried(self):
         needs = consim.estimate(SCENARIO, **task(nn.Linear(512, 4)))

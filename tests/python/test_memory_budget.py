@@ -41,7 +41,7 @@ class Budget(unittest.TestCase):
     def test_too_many_nodes_are_rejected_in_python(self):
         keys = {"topology.nodes": 16_000_000, "run.memory": "1 GB"}
         for function in (consim.run, consim.estimate):
-            with self.subTest(function), self.assertRaisesRegex(consim.InputError, "its 16000000 nodes .* is 1.0 GB"):
+            with self.subTest(function), self.assertRaisesRegex(consim.InputError, "its 16000000 nodes .* is 1 GB"):
                 function("timing-ring", set=keys)
 
 

@@ -110,23 +110,6 @@ class Copies(unittest.TestCase):
         child.join()
         self.assertEqual(held[0].status, "complete")
 
-    def test_a_fork_can_read_a_result_that_its_parent_has_dropped(self):
-        ours, theirs = FORK.Pipe()
-
-        def read(result):
-            theirs.recv()
-            theirs.send(result.status)
-
-        (child := FORK.Process(target=read, args=(consim.run(RING),), daemon=True)).start()
-        theirs.close()
-        consim.run(RING)  # the child can't have this one
-        self.assertEqual(self.temporary_folders(), 1)
-        ours.send("it is dropped")
-        self.assertEqual(ours.recv(), "complete")
-        child.join()
-        consim.run(RING)
-        self.assertEqual(self.temporary_folders(), 0)
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -336,18 +336,6 @@ class Visibility(unittest.TestCase):
                 result = run({"algorithm.kind": "fedavg"}, model=Clipped(*MODEL), **arguments)
                 assert_state(result.state_dict(), with_vector(MODEL, x).state_dict())
 
-    def test_methods_with_the_names_of_hooks_keep_their_own_purpose(self):
-        class Helped(Average):
-            def on_round_end(self, out):
-                out.apply()
-
-            def adapt(self, step, out):
-                self.on_round_end(out)
-
-        result = run(rule=Helped)
-        assert_state(result.state_dict(), run(rule=Average).state_dict())
-        self.assertIn("call on_round_end", "\n".join(result.notes))
-
     def test_a_misspelled_hook_is_rejected(self):
         def having(name, method=lambda self, context: None, base=nn.Sequential):
             return type("Own", (base,), {name: method})

@@ -138,13 +138,13 @@ class Rules(unittest.TestCase):
 
     def test_exchanges_that_are_left_out_cost_nothing(self):
         class Seldom(consim.Rule):
-            def leaves_out(self, step):
-                return step.common_random() > 0.3
+            def skip_exchanges(self, step):
+                return step.shared_random() > 0.3
 
             def adapt(self, step, out):
                 out.apply()
                 if step.node == 0:
-                    exchanging.append(not self.leaves_out(step))
+                    exchanging.append(not self.skip_exchanges(step))
                 draws.add(step.random())
 
         exchanging, draws = [], set()

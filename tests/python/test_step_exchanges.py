@@ -334,21 +334,6 @@ class Schedules(Case):
         with self.assertRaisesRegex(consim.InputError, "algorithm"):
             self.run_with(**arguments, resume=True)
 
-    def test_a_helper_or_a_variable_of_that_name_keeps_its_purpose(self):
-        class Helper(consim.Rule):
-            def exchanges_at(self, step):
-                return True
-
-            def skip_exchanges(self, step):
-                return not self.exchanges_at(step)
-
-        plain = self.run_with().summary["trajectory_hash"]
-        for attributes in ({"variables": ("exchanges_at",)}, {"exchanges_at": 3}, {"schedule": lambda self, step: 1}):
-            self.assertEqual(
-                self.run_with(rule=type("Own", (consim.Rule,), attributes)).summary["trajectory_hash"], plain
-            )
-        self.assertEqual(self.run_with(rule=Helper).summary["trajectory_hash"], plain)
-
 
 class ListsOfGraphs(Case):
     def test_each_round_has_its_graph_whose_nodes_are_matched_by_name(self):

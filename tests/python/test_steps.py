@@ -325,8 +325,8 @@ class Steps(unittest.TestCase):
         model, tokens = nn.Sequential(nn.Embedding(20000, 4), nn.Linear(4, 20000)), torch.randint(20000, (16, 257))
         with self.assertRaises(consim.InputError) as caught:
             run(model, next_token, {"tokens": tokens}, set={"workload.batch_size": 1, "run.memory": "1 MB"})
-        workers = float(str(caught.exception).split(" GB for the workers")[0].split()[-1])
-        self.assertGreater(workers, 2 * 0.082)  # the logits of four samples, and their softmax
+        workers = float(str(caught.exception).split(" MB for the workers")[0].split()[-1])
+        self.assertGreater(workers, 2 * 82)  # the logits of four samples, and their softmax
 
 
 class Forms(unittest.TestCase):

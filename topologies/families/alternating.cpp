@@ -116,7 +116,7 @@ std::string note_of_names(const std::vector<TopologySpec>& graphs) {
     if (first == nullptr) first = file;
     const std::vector<std::string>&names = file->content->names, &before = first->content->names;
     if (names == before) continue;
-    std::vector<std::u32string> sorted;
+    std::vector<std::string> sorted;
     for (const std::string& name : before) sorted.push_back(base::loose_name(name));
     std::ranges::sort(sorted);
     if (std::ranges::any_of(names, [&](const auto& name) {

@@ -36,8 +36,6 @@ namespace consim::topologies {
 /// Size limits of MATCHA's base graph. Planning takes up to 3 s at this size.
 inline constexpr int kMaxMatchaNodes = 256;
 inline constexpr int kMaxMatchaEdges = 4000;
-inline constexpr auto kMostMatchaNodes = kMaxMatchaNodes;  // former name
-inline constexpr auto kMostMatchaEdges = kMaxMatchaEdges;  // former name
 
 /// Decomposes an undirected graph into at most (maximum degree + 1) matchings. Returns the smaller
 /// of two edge colorings: the greedy one, which needs only as many colors as the degree on even

@@ -23,7 +23,6 @@
 namespace consim::topologies {
 
 inline constexpr std::size_t kMaxMixingBytes = std::size_t{1} << 28;
-inline constexpr auto kMostMixingBytes = kMaxMixingBytes;  // former name
 
 /// Requires nodes >= 1.
 MixingMatrix read_mixing_matrix(const std::string& path, int nodes);

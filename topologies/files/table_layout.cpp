@@ -169,9 +169,9 @@ bool is_series(const std::vector<std::string>& names, std::string_view words) {
          }) > most;
 }
 
-std::vector<std::size_t> rows_by_key(TextTable table, std::u32string (*key)(std::string_view)) {
+std::vector<std::size_t> rows_by_key(TextTable table, std::string (*key)(std::string_view)) {
   const std::vector<Field> header(table.row().begin(), table.row().end());
-  std::map<std::u32string, std::size_t> rows;
+  std::map<std::string, std::size_t> rows;
   while (table.next())
     if (rows.size() == header.size() ||
         !rows.try_emplace(key(table.row()[0].text), rows.size()).second)
@@ -196,7 +196,7 @@ std::size_t place_of(std::span<const Field> row, std::string_view name) {
 }
 
 std::vector<std::size_t> rows_of_columns(TextTable table) {
-  const auto exact = [](std::string_view name) { return std::u32string(name.begin(), name.end()); };
+  const auto exact = [](std::string_view name) { return std::string(name.begin(), name.end()); };
   std::vector<std::size_t> order = rows_by_key(table, exact);
   if (order.empty()) order = rows_by_key(table, base::folded_name);
   return order.empty() ? rows_by_key(std::move(table), base::loose_name) : order;

@@ -207,7 +207,7 @@ class Report:
 
 @dataclasses.dataclass
 class _Packed:
-    """A `Parcel` after pickling. Queued jobs name this class, and pass its fields in this order."""
+    """A `Parcel` after pickling."""
 
     stream: bytes
     path: str

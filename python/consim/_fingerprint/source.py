@@ -21,7 +21,7 @@ _VARIABLE_LOADS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF")
 _ATTRIBUTE_LOADS = ("LOAD_ATTR", "LOAD_METHOD", "LOAD_SUPER_ATTR", "IMPORT_FROM")
 MUTATORS = ("add", "append", "appendleft", "clear", "extend", "insert", "pop", "popitem", "setdefault", "update")
 _WITHOUT_EFFECT = ("annotation", "returns", "type_comment", "kind", "ctx")  # fields of syntax trees
-# Names in the interface of rules are hashed in their former spelling, so that either spelling resumes a run.
+# Stored identities hash the interface of rules under these names.
 FORMER_HOOKS = {"skip_exchanges": "leaves_out"}
 _FORMER_NAMES = {
     **{"maximum": "greatest", "div_sqrt": "over_root", "multiply": "product", "normalize": "unit"},

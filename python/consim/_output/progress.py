@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import sys
 from typing import Any
 
@@ -13,19 +12,15 @@ class Bar:
     def __init__(self, wanted: bool, **style: Any) -> None:
         """`style` has arguments for tqdm."""
         self._style = {"unit": "step", "delay": 2, **style}
-        self.make: Any = None
         self.bar: Any = None
-        if wanted and (sys.stderr.isatty() or "ipykernel" in sys.modules):
-            with contextlib.suppress(ImportError):
-                from tqdm.auto import tqdm
-
-                self.make = tqdm
-        self.show = None if self.make is None else self._show
+        self.show = self._show if wanted and (sys.stderr.isatty() or "ipykernel" in sys.modules) else None
 
     def _show(self, done: int, steps: int) -> None:
         if self.bar is None or self.bar.total != steps or done < self.bar.n:
+            from tqdm.auto import tqdm
+
             self.close()
-            self.bar = self.make(total=steps, **self._style)
+            self.bar = tqdm(total=steps, **self._style)
         self.bar.update(done - self.bar.n)
 
     def close(self) -> None:

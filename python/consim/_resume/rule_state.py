@@ -20,9 +20,9 @@ from typing import Any
 from consim import _engine
 from consim.protocol import HOOKS as PROTOCOL_HOOKS
 from consim.protocol import Algorithm, Protocol
-from consim.rule import ROUND_HOOKS, Rule, unused_round_hooks
+from consim.rule import ROUND_HOOKS, Rule, require_called_hooks
 
-_HOOKS = {"skip_exchanges", "leaves_out", "prepare", "adapt", "receive", "receive_all", "mixed", *ROUND_HOOKS}
+_HOOKS = {"skip_exchanges", "prepare", "adapt", "receive", "receive_all", "mixed", *ROUND_HOOKS}
 _GROWING = {"append", "appendleft", "extend", "insert"}
 _ADVICE = "keep a node's state in Rule.variables, and use step.number for schedules and step.random() for randomness"
 _PROTOCOL_ADVICE = "keep a node's state in node.state and Protocol.variables, and use node.random() for randomness"
@@ -32,7 +32,9 @@ class Instances:
     """Makes the copies of a rule that the engine calls, one per phase, and observes their attributes."""
 
     def __init__(self, rule: Algorithm, notes: Sequence[str] = ()) -> None:
-        self.rule, self._notes = rule, [*notes, *(unused_round_hooks(rule) if isinstance(rule, Rule) else ())]
+        if isinstance(rule, Rule):
+            require_called_hooks(rule)
+        self.rule, self._notes = rule, list(notes)
         self.is_protocol = isinstance(rule, Protocol)
         self._watched: list[tuple[Algorithm, dict[str, bytes]]] = []
         self._initial: dict[int, tuple[Any, bytes]] = {}  # the copies share most values
@@ -141,7 +143,7 @@ def _running_methods(kind: type[Algorithm]) -> Iterator[ast.FunctionDef]:
 def _decisive(method: ast.FunctionDef, owner: str) -> set[str]:
     """Returns the names on which a hook's operations or its result depend, through local variables too."""
     parameters = [one.arg for one in method.args.args]
-    returns_decision = method.name in ("skip_exchanges", "leaves_out")
+    returns_decision = method.name == "skip_exchanges"
     outbox = parameters[-1] if method.name in _HOOKS and not returns_decision else "out"
 
     def is_effect(node: ast.AST) -> bool:

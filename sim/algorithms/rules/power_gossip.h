@@ -26,7 +26,6 @@ namespace consim::sim {
 class PowerGossip final : public Rule {
  public:
   static constexpr int kMaxNeighbors = 16;
-  static constexpr int kMostNeighbours = kMaxNeighbors;  // former name
 
   struct Config {
     static constexpr bool kFixedExchanges = true;

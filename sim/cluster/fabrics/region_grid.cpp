@@ -178,7 +178,7 @@ void read_without_header(std::vector<TextRow> rows, RegionTable& table) {
 
 // Removes the top-left cell from the header. R and aligned text leave that cell out.
 void take_corner(TextRow& header, const TextRow& left, std::size_t width, RegionTable& table) {
-  const std::u32string corner = base::folded_name(header[0]);
+  const std::string corner = base::folded_name(header[0]);
   const bool names_row = std::ranges::count(left, corner, base::folded_name) > 0 &&
                          std::ranges::count(header, corner, base::folded_name) == 1;
   if (names_row || (width == header.size() && are_positions(left) && is_region_name(header.back())))

@@ -18,7 +18,7 @@ namespace {
 constexpr std::size_t kMaxMatrixBytes = std::size_t{64} << 20;
 constexpr std::size_t kMaxTableFields = 8 * kMaxRegions * kMaxRegions;
 
-std::u32string region_key(const std::string& name) {
+std::string region_key(const std::string& name) {
   return base::folded_name(
       name.ends_with(".0") && plain_entry(name) ? name.substr(0, name.size() - 2) : name);
 }

@@ -28,7 +28,6 @@ struct MembershipSpan {
   std::optional<std::int64_t> until = {};  ///< empty: until the end of the run
   bool operator==(const MembershipSpan&) const = default;
 };
-using Stay = MembershipSpan;  // former name
 
 class Members {
  public:
@@ -37,7 +36,6 @@ class Members {
 
   /// Whether all nodes take part in all steps.
   bool is_static() const { return counts_.size() == 1; }
-  bool are_always_all() const { return is_static(); }  // former name
   bool has(base::NodeId node, std::int64_t step) const {
     if (is_static()) return true;
     const MembershipSpan& stay = stays_[static_cast<std::size_t>(node)];

@@ -98,7 +98,6 @@ struct RadialMean {
 class Variables {
  public:
   static constexpr std::size_t kMaxVariables = 64;
-  static constexpr std::size_t kMost = kMaxVariables;  // former name
 
   /// Returns the variable with this name and compressor, declaring it if it is new. The same name
   /// with a different compressor is a different variable. Throws InputError beyond kMaxVariables.
@@ -242,15 +241,11 @@ enum class Function : std::uint8_t {
   kDivSqrt,
   kSign,
   kNormalize,
-  kProduct = kMultiply,  // former name
-  kGreatest = kMaximum,  // former name
-  kOverRoot = kDivSqrt,  // former name
-  kUnit = kNormalize     // former name
 };
 
 /// A function together with its arguments, which are the node's own variables.
 struct Mapped {
-  Function function = Function::kProduct;
+  Function function = Function::kMultiply;
   Variable a = kModel;
   Variable b = kModel;  ///< unused by kSign and kNormalize
   double least = 0;     ///< lower bound in kMaximum and kDivSqrt

@@ -36,7 +36,6 @@ namespace consim::sim {
 
 /// Maximum number of state variables of an optimizer.
 inline constexpr std::size_t kMaxStates = 2;
-inline constexpr auto kMostStates = kMaxStates;  // former name
 
 /// The learning rate of an update, and its step count, starting at 1.
 struct StepSize {

@@ -53,7 +53,6 @@ struct Workspace {
   /// is used.
   std::vector<std::byte> gradient = {}, other_point = {}, other_gradient = {}, other_buffers = {};
 };
-using Workplace = Workspace;  // former name
 
 /// Describes the gradient of one node's mini-batch at `point`, and what to measure about it.
 struct NodeGradient {
@@ -145,7 +144,7 @@ struct ForgeRow {
 
 /// out <- f(a, b).
 struct MapRows {
-  Function function = Function::kProduct;
+  Function function = Function::kMultiply;
   double least = 0;
   RowId a = kNoRow, b = kNoRow;
   RowId replaced = kNoRow;  ///< previous row of the output variable; kNoRow if it was 0

@@ -225,19 +225,19 @@ void MapRows::evaluate(std::span<const T> x, std::span<const T> y, std::span<T> 
   const auto floor = static_cast<T>(least);
   const auto each = [&](const auto& f) { std::ranges::transform(x, y, result.begin(), f); };
   switch (function) {
-    case Function::kProduct:
+    case Function::kMultiply:
       each([](T p, T q) { return p * q; });
       return;
-    case Function::kGreatest:
+    case Function::kMaximum:
       each([&](T p, T q) { return std::max({p, q, floor}); });
       return;
-    case Function::kOverRoot:
+    case Function::kDivSqrt:
       each([&](T p, T q) { return p / std::sqrt(std::max(q, floor)); });
       return;
     case Function::kSign:
       each([](T p, T) { return p > 0 ? T{1} : p < 0 ? T{-1} : p; });
       return;
-    case Function::kUnit: {
+    case Function::kNormalize: {
       const double norm = std::sqrt(squared_norm<T>(x));
       const double scale = norm > 0 ? 1 / norm : 0;
       each([&](T p, T) { return static_cast<T>(scale * static_cast<double>(p)); });

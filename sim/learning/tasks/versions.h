@@ -35,7 +35,6 @@ class Versions {
  public:
   /// Maximum number of variables in a message.
   static constexpr std::size_t kMaxShared = Variables::kMaxVariables;
-  static constexpr std::size_t kMostShared = kMaxShared;  // former name
 
   struct Shared {
     VariableSet variables;

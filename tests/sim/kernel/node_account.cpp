@@ -137,8 +137,8 @@ void ask_everything(Outbox& outbox) {
   outbox.send(7, {3, 0}, {kModel, kTracker});
   outbox.combine(kModel, {own(kModel, 0.5), {4, 0.25}, {5, 0.125}});
   outbox.combine(kTracker, {{6, 0.75, kTracker}});
-  outbox.map(kTracker, {Function::kProduct, kModel, kTracker});
-  outbox.forget(kTracker);
+  outbox.map(kTracker, {Function::kMultiply, kModel, kTracker});
+  outbox.zero(kTracker);
   outbox.join({.tag = {3, 1}});
   outbox.end_step(3, 2);
   outbox.compute(4);
@@ -152,7 +152,7 @@ BOOST_AUTO_TEST_CASE(intents_keep_their_order_and_terms) {
                                         Send{7, {3, 0}, {kModel, kTracker}},
                                         Combine{kModel, 0, 3},
                                         Combine{kTracker, 3, 1},
-                                        Map{{Function::kProduct, kModel, kTracker}, kTracker},
+                                        Map{{Function::kMultiply, kModel, kTracker}, kTracker},
                                         Forget{kTracker},
                                         Join{.tag = {3, 1}},
                                         EndStep{3, 2},

@@ -59,9 +59,9 @@ BOOST_AUTO_TEST_CASE(a_step_has_its_own_random_numbers) {
   BOOST_TEST(step.random() != step.random(1));
   other.node = 4;
   BOOST_TEST(step.random() != other.random());
-  BOOST_TEST(step.common_random() == other.common_random());
+  BOOST_TEST(step.shared_random() == other.shared_random());
   other.number = 8;
-  BOOST_TEST(step.common_random() != other.common_random());
+  BOOST_TEST(step.shared_random() != other.shared_random());
   double sum = 0;
   for (other.number = 0; other.number < 1000; ++other.number) sum += other.random();
   BOOST_TEST(std::abs(sum / 1000 - 0.5) < 4 * 0.29 / std::sqrt(1000));  // 4 standard errors

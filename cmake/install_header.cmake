@@ -1,0 +1,17 @@
+# consim_install_header(HEADER SOURCE FOLDER): installs HEADER of the tree SOURCE, and the headers that it includes, below
+# FOLDER of the prefix. `cmake --install` calls it.
+function(consim_install_header header source folder)
+  cmake_path(ABSOLUTE_PATH folder BASE_DIRECTORY "${CMAKE_INSTALL_PREFIX}")
+  set(waiting ${header})
+  while(waiting)
+    list(POP_FRONT waiting header)
+    list(APPEND installed ${header})
+    cmake_path(GET header PARENT_PATH parent)
+    file(INSTALL "${source}/${header}" DESTINATION "${folder}/${parent}")
+    file(STRINGS "${source}/${header}" included REGEX "^#include \"")
+    list(TRANSFORM included REPLACE "^#include \"([^\"]*)\".*" "\\1")
+    list(APPEND waiting ${included})
+    list(REMOVE_ITEM waiting ${installed})
+  endwhile()
+  set(CMAKE_INSTALL_MANIFEST_FILES ${CMAKE_INSTALL_MANIFEST_FILES} PARENT_SCOPE)
+endfunction()
