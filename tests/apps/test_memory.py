@@ -89,7 +89,8 @@ class Memory(program.ProgramTest):
         done = program.consim(command, *words, cwd=self.folder, **options)
         self.assertEqual(done.returncode, 2, done.stderr)
         self.assertEqual(done.stderr.count("the run needs at least"), 1, done.stderr)
-        return 1e9 * float(done.stderr.split("needs at least ")[1].split()[0])
+        number, unit = done.stderr.split("needs at least ")[1].split()[:2]
+        return float(number) * {"kB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12}[unit.rstrip(",;:")]
 
     def test_too_many_nodes_or_edges_are_rejected_before_they_are_allocated(self):
         scenario = self.scenario(MANY)
