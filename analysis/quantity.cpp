@@ -160,14 +160,9 @@ double topology_value(const ResultFile& file, std::string_view name) {
   };
   if (all_phases([](const auto& phase) { return phase.algorithm == "allreduce"; })) return 1;
   if (all_phases([](const auto& phase) { return phase.mean_rounds == 0; })) return results::kNone;
-  const auto either = [](double first, double second) {
-    return std::isnan(first) ? second : first;
-  };
-  if (name == kSpectralGap)
-    return either(fact_number(file, "topology.spectral_gap"),
-                  1 - fact_number(file, "topology.contraction_per_round"));
-  return either(fact_number(file, "topology.rounds_to_agreement_0.1"),
-                fact_number(file, "topology.rounds_to_0.1"));  // earlier versions stored only this
+  if (name != kSpectralGap) return fact_number(file, "topology.rounds_to_agreement_0.1");
+  const double gap = fact_number(file, "topology.spectral_gap");
+  return std::isnan(gap) ? 1 - fact_number(file, "topology.contraction_per_round") : gap;
 }
 
 double total(const ResultFile& file, std::string_view name) {
@@ -465,8 +460,7 @@ Course course_of(const ResultFile& file, const Quantity& quantity) {
       }
     }
   });
-  // Fall back to /steps: older files record it only there, and timing-only runs have no
-  // evaluations.
+  // Use /steps if no evaluation has the traffic, as in a timing-only run.
   const bool nowhere = std::ranges::all_of(course.values, [](double x) { return std::isnan(x); });
   if (nowhere && quantity.group == "evaluations" && quantity.column == "bytes_sent")
     return course_of(file, {.group = "steps", .column = quantity.column});

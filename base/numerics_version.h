@@ -1,6 +1,5 @@
 // Version of the numerics. Builds with the same version produce the same results for a scenario, up
-// to rounding. Each run records the last version that changed its own results
-// (run/resume/numerics.h).
+// to rounding. Each result records the version of the build that began it (run/resume/numerics.h).
 //
 // Increment it when a change alters results, and describe the change in run/resume/numerics.cpp.
 // The test `continued` compares current results with those of a release, and fails if this was

@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/random.h"
 #include "models/draws.h"
-#include "models/model_learner.h"
 #include "sim/learning/tasks/backend.h"
 
 namespace consim::models {
@@ -96,12 +95,11 @@ class ClientWorker final : public sim::LearnerWorker {
 
 // Unless `workers` lists the node of each client, a node runs a different client in each round, and
 // reports no fixed samples.
-class ClientLearner final : public sim::Learner, public EarlierReleases {
+class ClientLearner final : public sim::Learner {
  public:
   ClientLearner(std::unique_ptr<sim::Learner> learner, int nodes, const ClientSampler& sampler,
                 std::vector<sim::NodeId> workers = {})
       : learner_(std::move(learner)),
-        earlier_(dynamic_cast<EarlierReleases*>(learner_.get())),
         nodes_(nodes),
         sampler_(sampler),
         workers_(std::move(workers)) {}
@@ -149,12 +147,7 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
   std::int64_t worker_rows(int workers) const override { return learner_->worker_rows(workers); }
   sim::StepWork work() const override { return learner_->work(); }
   std::uint64_t fingerprint() const override { return learner_->fingerprint(); }
-  bool had_fingerprint(std::uint64_t fingerprint) const override {
-    return earlier_ != nullptr && earlier_->had_fingerprint(fingerprint);
-  }
-  void use_layout_of(std::uint64_t fingerprint) override {
-    if (earlier_ != nullptr) earlier_->use_layout_of(fingerprint);
-  }
+  void keep_counters() override { learner_->keep_counters(); }
   sim::Library library() const override { return learner_->library(); }
   std::string device() const override { return learner_->device(); }
   std::unique_ptr<sim::LearnerWorker> make_worker() const override {
@@ -169,7 +162,6 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
 
  private:
   std::unique_ptr<sim::Learner> learner_;
-  EarlierReleases* earlier_;  ///< `learner_` as this interface, or null
   int nodes_;
   ClientSampler sampler_;
   std::vector<sim::NodeId> workers_;

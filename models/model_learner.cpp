@@ -73,7 +73,7 @@ void ModelLearner::use_dataset(const Dataset& data, bool translates) {
   hash_partition(hash, samples_->partition());
   if (const auto* script = std::get_if<TorchScript>(&config_.network))
     hash_values(hash, *script->content);
-  earlier_fingerprint_ = fingerprint_ = hash.value();
+  fingerprint_ = hash.value();
 }
 
 void ModelLearner::use_custom_data(const CustomData& data) {
@@ -88,7 +88,6 @@ void ModelLearner::use_custom_data(const CustomData& data) {
   base::Hash64 hash = hash_after(data.fingerprint);
   hash_partition(hash, samples_->partition());
   fingerprint_ = hash.value();
-  earlier_fingerprint_ = data.fingerprint;
 }
 
 void ModelLearner::start_at(InitialModel model) {
@@ -105,13 +104,6 @@ void ModelLearner::start_at(InitialModel model) {
   });
   start_with(start, state, initial_.buffers, problems);
   if (!problems.empty()) throw base::InputError(std::move(problems));
-  // Release 5e45d5a9 also hashed the new layers, which the two builds initialize differently.
-  if (data_ != nullptr) {
-    base::Hash64 earlier = hash_after(fingerprint_);
-    hash_values(earlier, initial_.parameters);
-    hash_values(earlier, initial_.buffers);
-    earlier_fingerprint_ = earlier.value();
-  }
   base::Hash64 hash = hash_after(fingerprint_);
   for (const base::NamedArray& tensor : start.tensors)
     if (!start.from.is_new(tensor.name)) hash_values(hash, tensor.values);

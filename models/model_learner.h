@@ -23,19 +23,7 @@
 
 namespace consim::models {
 
-/// Interface for learners whose fingerprint was different in earlier releases.
-class EarlierReleases {
- public:
-  /// Whether an earlier release gave the same data and model this fingerprint.
-  virtual bool had_fingerprint(std::uint64_t fingerprint) const = 0;
-  /// Switches to the row layout of a checkpoint with this fingerprint. Call before allocating rows.
-  virtual void use_layout_of(std::uint64_t /*fingerprint*/) {}
-
- protected:
-  ~EarlierReleases() = default;
-};
-
-class ModelLearner : public sim::Learner, public EarlierReleases {
+class ModelLearner : public sim::Learner {
  public:
   const NetworkLearnerConfig& config() const { return config_; }
   const SamplePlan& samples() const { return *samples_; }
@@ -73,9 +61,6 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
   /// Returns a hash of the samples, their partition, any TorchScript file, and the `start_from`
   /// model.
   std::uint64_t fingerprint() const override { return fingerprint_; }
-  bool had_fingerprint(std::uint64_t fingerprint) const override {
-    return fingerprint == earlier_fingerprint_;
-  }
 
  protected:
   struct InitialModel {
@@ -100,7 +85,6 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
   void start_at(InitialModel model);
 
   InitialModel initial_;
-  std::uint64_t fingerprint_ = 0;
 
  private:
   NetworkLearnerConfig config_;
@@ -108,7 +92,7 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
   std::optional<SamplePlan> samples_;
   sim::ModelInputs inputs_;
   std::int64_t translations_ = 0;
-  std::uint64_t earlier_fingerprint_ = 0;
+  std::uint64_t fingerprint_ = 0;
 };
 
 /// Returns the input and output specification of a model for this dataset.

@@ -264,9 +264,7 @@ class Run::Session final {
     header.parts.evaluation_values = swarm_ && outputs_.adds_values();
     header.output = run_.options_.output;
     header.attributes.directory = directory_of(header.output).string();
-    header.attributes.numerics_version =
-        calculations(run_.scenario_, parts_, programs_.numerics_version);
-    header.attributes.program_numerics = programs_.numerics_version;
+    header.attributes.numerics_version = programs_.numerics_version;
     header.attributes.continued_by = programs_.continued_by;
     return header;
   }
@@ -274,13 +272,12 @@ class Run::Session final {
   // Records and reports it if the checkpoint came from a build with different numerics.
   void record_program(const fs::path& file, const record::CheckpointTexts& texts) {
     programs_ = programs_of(texts);
-    const std::string other_build = other_build_note(file, texts, run_.scenario_, parts_);
+    const std::string other_build = other_build_note(file, texts, parts_);
     if (other_build.empty()) return;
     notes_.add(other_build);
     std::string& others = programs_.continued_by;
-    others +=
-        fmt::format("{}{} from step {}, with {}", others.empty() ? "" : "; ", program(),
-                    recorder_.steps_done(), as_used(numerics(parts_), run_.scenario_, parts_));
+    others += fmt::format("{}{} from step {}, with {}", others.empty() ? "" : "; ", program(),
+                          recorder_.steps_done(), numerics(parts_));
   }
 
   // The learner's notes and a failure of the log may arise in any step.

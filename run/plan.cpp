@@ -145,8 +145,8 @@ bool is_reused(const PlannedRun& run, RunStatus status, bool retry_failed) {
 
 // Returns the first former default if a result differs in nothing else, and otherwise "".
 std::string former_default(const PlannedRun& run, const results::ResultFile& file) {
-  const std::int64_t program = file.summary.attributes.program_numerics;
-  if (run.corrections == Corrections::kNone || program >= base::kNumericsVersion) return "";
+  const std::int64_t program = file.summary.attributes.numerics_version;
+  if (run.keep_outdated || program >= base::kNumericsVersion) return "";
   const Scenario stored = stored_like(run.scenario, file);
   const std::vector<Difference> all = differences(stored, run.scenario);
   if (all.empty() ||
@@ -156,15 +156,12 @@ std::string former_default(const PlannedRun& run, const results::ResultFile& fil
                      all[0].second);
 }
 
-// Returns the latest correction that a result lacks, or "".
-std::string lacking_correction(const PlannedRun& run, const results::ResultSummary& summary) {
-  if (summary.attributes.program_numerics >= base::kNumericsVersion) return "";
-  const std::int64_t version = later_correction(
-      run.scenario, results::read_result(run.output, results::Contents::kWithoutEvents),
-      run.corrections);
-  if (version == 0) return "";
-  return fmt::format("numerics version {} has corrected such runs (see consim list numerics)",
-                     version);
+// Returns why a result's numerics version makes it outdated, or "".
+std::string other_numerics(const PlannedRun& run, const results::ResultSummary& summary) {
+  const std::int64_t version = summary.attributes.numerics_version;
+  if (run.keep_outdated || version == base::kNumericsVersion) return "";
+  return fmt::format("the numerics version has changed from {} to {} (see consim list numerics)",
+                     version, base::kNumericsVersion);
 }
 
 RunState stored_run(const PlannedRun& run, bool retry_failed) {
@@ -178,7 +175,7 @@ RunState stored_run(const PlannedRun& run, bool retry_failed) {
     if (!state.outdated.empty()) state.differences.clear();
   } else if (is_reused(run, state.status, retry_failed)) {
     state.differences = changed_inputs(found.summary.attributes.input_files, run.scenario);
-    if (state.differences.empty()) state.outdated = lacking_correction(run, found.summary);
+    if (state.differences.empty()) state.outdated = other_numerics(run, found.summary);
   }
   if (state.differences.empty() && has_paused(run, found.summary)) {
     state.status = RunStatus::kPaused;
@@ -205,7 +202,7 @@ RunState stored_pilot(const PlannedRun& run) {
       state.starts_over = "it has read " + changed.front().first;
       return state;
     }
-    state.starts_over = lacking_correction(run, found);
+    state.starts_over = other_numerics(run, found);
     if (complete || !state.starts_over.empty()) return state;
   }
   // A corrupt checkpoint throws here instead of being replaced.
@@ -260,7 +257,7 @@ void read_states(Runs& runs, const Existing& existing) {
       run.action = Action::kSkip;
       continue;
     }
-    run.corrections = existing.corrections;
+    run.keep_outdated = existing.keep_outdated;
     if (run.is_pilot() || !existing.replace) {
       collect(run, [&] { run.state = stored(run, existing.retry_failed); });
       if (existing.replace_others && !run.state.differences.empty())

@@ -94,8 +94,8 @@ struct PlannedRun {
   Action action = Action::kStart;
   /// Problems with files that it would read or resume from.
   std::vector<base::Problem> problems = {};
-  std::size_t code = 0;                          ///< WantedRun::code
-  Corrections corrections = Corrections::kNone;  ///< Existing::corrections
+  std::size_t code = 0;       ///< WantedRun::code
+  bool keep_outdated = true;  ///< Existing::keep_outdated
 
   bool is_pilot() const { return measures.has_value(); }
   bool will_run() const { return action != Action::kSkip && action != Action::kLeave; }
@@ -121,8 +121,7 @@ struct Existing {
   bool retry_failed = false;    ///< retry runs that failed or diverged
   bool replace = false;         ///< restart the requested runs unconditionally
   bool replace_others = false;  ///< overwrite results of other scenarios, and outdated ones
-  /// The corrections that make a result outdated. With kNone, a sweep keeps former defaults too.
-  Corrections corrections = Corrections::kAll;
+  bool keep_outdated = false;   ///< reuse results of other numerics versions, with their defaults
 };
 
 /// Plans the runs, taking existing results and checkpoints into account. Serializes the scenario

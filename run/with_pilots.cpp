@@ -137,7 +137,7 @@ Outcome execute_with_pilots(const Scenario& given, RunOptions options, const Exe
     return ended_before(*ended, pilots);
   const std::vector<PlannedRun> runs =
       plan({{scenario, options.output}},
-           {.retry_failed = true, .replace = !options.resume, .corrections = Corrections::kNone});
+           {.retry_failed = true, .replace = !options.resume, .keep_outdated = true});
   const std::shared_ptr<NoteSink> notes = sink_of(options);  // the runs have notes in common
   options.note = [notes](const std::string& note) { notes->mention(note); };
   Outcome outcome;

@@ -67,9 +67,8 @@ void add_job_options(CLI::App& app, JobOptions& options) {
   app.add_flag(
       "--overwrite", options.overwrite,
       "repeat runs whose results are outdated, or come from other settings or input files");
-  app.add_flag(
-      "--keep-outdated", options.keep_outdated,
-      "reuse and resume runs although a later version has corrected their numerics or defaults");
+  app.add_flag("--keep-outdated", options.keep_outdated,
+               "reuse and resume the runs of another numerics version, and keep their defaults");
 }
 
 void NotePrinter::of_run(const std::string& name, const std::string& note) {

@@ -25,9 +25,8 @@ struct JobOptions {
   bool retry_failed = false, overwrite = false, keep_outdated = false;
 
   run::Existing existing() const {
-    return {.retry_failed = retry_failed,
-            .replace_others = overwrite,
-            .corrections = keep_outdated ? run::Corrections::kNone : run::Corrections::kAll};
+    return {
+        .retry_failed = retry_failed, .replace_others = overwrite, .keep_outdated = keep_outdated};
   }
 };
 

@@ -95,16 +95,6 @@ std::vector<std::string> idx_files(const fs::path& folder) {
   return files;
 }
 
-// For backward compatibility, $CONSIM_DATA may also be the Fashion-MNIST folder itself.
-std::vector<fs::path> fashion_places(const DataFiles& files) {
-  std::vector<fs::path> places = files.places("fashion-mnist");
-  if (files.data_dir) return places;
-  std::erase(places, fs::path(DataFiles::kSystemPlace));
-  if (const auto user = user_data_place()) std::erase(places, *user);
-  if (chosen_data_place()) std::swap(places[0], places[1]);
-  return places;
-}
-
 class IdxReader {
  public:
   IdxReader(const DataFiles& files, const std::vector<fs::path>& places, const std::string& name)
@@ -220,11 +210,11 @@ description::Part<FashionMnist> FashionMnist::part() {
 }
 
 std::string FashionMnist::place() const {
-  return place_of(fashion_places(files), kFiles.front()).string();
+  return place_of(files.own_places("fashion-mnist"), kFiles.front()).string();
 }
 
 Dataset FashionMnist::all_samples(std::uint64_t /*seed*/) const {
-  return IdxReader(files, fashion_places(files), "fashion_mnist").read();
+  return IdxReader(files, files.own_places("fashion-mnist"), "fashion_mnist").read();
 }
 
 Published Mnist::published() const {

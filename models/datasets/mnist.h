@@ -6,7 +6,7 @@
 //   t10k-images-idx3-ubyte, t10k-labels-idx1-ubyte
 // `data_dir` contains them directly or in a subfolder "mnist" or "fashion-mnist". By default, that
 // subfolder is looked for in the search paths of models/files/data_files.h, where the Debian
-// package dataset-fashion-mnist installs it. Fashion-MNIST may also be directly in $CONSIM_DATA.
+// package dataset-fashion-mnist installs it.
 //
 // Any ten-class dataset in this format works (KMNIST, for example), since sizes are taken from the
 // files. Errors: InputError that lists all problems of the four files, with file and byte offset.

@@ -151,14 +151,13 @@ class BuiltInRunner(Runner):
         translates: Whether evaluations measure BLEU.
     """
 
-    is_built_in = True
+    is_built_in = has_identity = True
     uncounted = ("aten::masked_fill_", "aten::index_put_")  # of label smoothing; the native build leaves them out too
 
     def __init__(self, task: Task, options: Options) -> None:
         super().__init__(task, options)
         model, inputs = task.model, task.train.model_inputs()
         self.translates = inputs.text and len(inputs.shape) == 2 and hasattr(model, "translate")
-        _ = task.legacy_fingerprint  # that of release 5e45d5a9, whose rows held the counters; a step would change it
         for name, module in model.named_modules():
             if hasattr(module, "num_batches_tracked") and getattr(module, "momentum", None) is not None:
                 self.findings.ignored.add(f"{name}.num_batches_tracked")

@@ -320,12 +320,8 @@ class Result:
     @property
     def notes(self) -> list[str]:
         """The caveats that the run has reported, such as a key without effect or an assumption about an input file."""
-        notes: list[str] = vars(self)["notes"] if "notes" in vars(self) else self._read(_notes)
-        return notes
-
-    @notes.setter
-    def notes(self, notes: list[str]) -> None:  # programs may use this name for an attribute of their own
-        vars(self)["notes"] = notes
+        notes = self._read(_notes)
+        return _engine.notes(str(self._file)) if notes is None else notes
 
     def state_dict(self, node: int | None = None, *, client: int | None = None) -> dict[str, Tensor]:
         """Returns the average of the nodes' final models, or that of one node or client, for `load_state_dict`.
@@ -477,10 +473,7 @@ def _columns(file: h5py.File, name: str) -> tuple[list[str], dict[str, Any]]:
     if name == "evaluations" and "metrics" in file:  # they are written first
         values = {key: file["metrics"][key][:rows].T for key in metric_names.COLUMNS if key in file["metrics"]}
         forms = metric_names.LOGGED if b"\n[script]\n" in file["scenario"][()] else metric_names.COLUMNS
-        own = metric_names.columns(_metrics(file), values, forms)
-        columns.update(own)
-        if forms is metric_names.LOGGED:
-            columns.update({key: own[one] for key, one in metric_names.aliases(own).items() if key not in columns})
+        columns.update(metric_names.columns(_metrics(file), values, forms))
     return tables, columns
 
 
@@ -500,10 +493,11 @@ def _step_values(table: h5py.Group, steps: numpy.ndarray) -> dict[str, numpy.nda
     return {name.decode(): column for name, column in columns.items()}
 
 
-def _notes(file: h5py.File) -> list[str]:
-    # Earlier versions stored only the notes of scripts. A line without its end is still being written.
-    text = bytes(file["notes"][:]) if "notes" in file else bytes(file.attrs.get("script_notes", b"")) + b"\n"
-    return [line.decode(errors="replace") for line in text.split(b"\n")[:-1] if line]
+def _notes(file: h5py.File) -> list[str] | None:
+    """Returns the lines of /notes, if the file has it. A line without its end is still being written."""
+    if "notes" not in file:
+        return None
+    return [line.decode(errors="replace") for line in bytes(file["notes"][:]).split(b"\n")[:-1] if line]
 
 
 def _metrics(file: h5py.File) -> list[str]:
@@ -534,7 +528,7 @@ def _clients(file: h5py.File) -> int:
 
 
 def _private_arrays(file: h5py.File, client: int) -> dict[str, Any] | None:
-    """Returns None for the file of an earlier version. The first row is that of the clients that haven't trained."""
+    """Returns None without /client_models. The first row is that of the clients that haven't trained."""
     if "client_models" not in file:
         return None
     group = file["client_models"]

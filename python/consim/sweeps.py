@@ -169,8 +169,8 @@ def sweep(
             similar library (docs/executors.md). By default, this process runs them one after another.
         retry_failed: Also repeat runs that failed or diverged.
         overwrite: Replace results in the folder that are outdated, or come from other settings or other input files.
-        keep_outdated: Reuse and resume runs although a later version of consim has corrected their numerics or their
-            defaults. New runs then get the same defaults.
+        keep_outdated: Reuse and resume the runs of another numerics version of consim, which are otherwise rejected.
+            New runs then get the defaults that those had.
         program: A `torch.distributed` function that each run launches, as with `consim.launch`. It gets the keys
             `script.options.NAME` as keyword arguments, and reports results with `consim.log`.
         model: A custom model, as for `consim.run`. Pass a function that returns it, so that each seed has its own

@@ -286,12 +286,10 @@ PythonLearner::PythonLearner(nb::object runner, models::NetworkLearnerConfig con
   library_.version = info_.library;
   library_.numerics = "PyTorch " + library_.version + ", kernels " +
                       std::to_string(base::kKernelsVersion) + info_.numerics;
-  if (data != nullptr) {
+  if (data != nullptr)
     use_dataset(*data, info_.translates);
-    counting_fingerprint_ = info_.fingerprint;
-  } else {
+  else
     use_given_data();
-  }
   start_at(initial_model());
   if (!training_.attr("optimizer").is_none())
     optimizer_.emplace(training_, layout(), this->config().seed);
@@ -416,9 +414,8 @@ void PythonLearner::use_rounds(const std::shared_ptr<const sim::Rounds>& rounds)
   training_.attr("use_rounds")(sim::Rounds(*rounds));
 }
 
-// Adopts an older checkpoint's layout. Later checkpoints keep that layout and its fingerprint.
-void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
-  if (fingerprint != counting_fingerprint_) return;
+void PythonLearner::keep_counters() {
+  if (is_custom(config())) return;
   const nb::gil_scoped_acquire lock;
   call(runner_.attr("keep_counters"));
   training_ = start_training(runner_, config());
@@ -426,7 +423,6 @@ void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
   InitialModel model = initial_model();
   model.parameters = std::move(initial_.parameters);  // may be those of `start_from`
   initial_ = std::move(model);
-  fingerprint_ = fingerprint;
 }
 
 // A worker has the gradient of one parameter at a time unless the model is borrowed. Unless it

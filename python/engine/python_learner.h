@@ -47,10 +47,7 @@ class PythonLearner final : public models::ModelLearner {
   bool needs_calling_thread() const override { return info_.needs_calling_thread; }
   std::int64_t worker_rows(int workers) const override;
   sim::StepWork work() const override;
-  bool had_fingerprint(std::uint64_t fingerprint) const override {
-    return fingerprint == counting_fingerprint_ || ModelLearner::had_fingerprint(fingerprint);
-  }
-  void use_layout_of(std::uint64_t fingerprint) override;
+  void keep_counters() override;
   sim::Library library() const override { return library_; }
   std::string device() const override { return info_.device; }
   std::unique_ptr<sim::LearnerWorker> make_worker() const override;
@@ -93,9 +90,6 @@ class PythonLearner final : public models::ModelLearner {
   std::vector<Part> local_parts_;    ///< they index all nodes' test sets, concatenated
   std::vector<sim::PartRange> local_ranges_;  ///< by node; empty without `local_test=`
   std::optional<PythonOptimizer> optimizer_;
-  /// A built-in model's fingerprint in release 5e45d5a9, whose buffers included batch-norm
-  /// counters.
-  std::optional<std::uint64_t> counting_fingerprint_;
   sim::Library library_;
   /// NodeModels::hosts, which is known only once `make_backend` has the number of workers.
   std::shared_ptr<int> hosts_ = std::make_shared<int>(0);

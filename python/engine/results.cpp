@@ -1,5 +1,6 @@
 #include "python/engine/results.h"
 
+#include <nanobind/stl/optional.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
@@ -229,6 +230,9 @@ void bind_results(nb::module_& module) {
   module.def(
       "add_notes", [](const std::string& path, const Texts& notes) { add_notes(path, notes); },
       "path"_a, "notes"_a);
+  module.def(
+      "notes", [](const std::string& path) { return read_description(path).notes; }, "path"_a);
+  module.def("find_metric", &results::find_metric, "metrics"_a, "name"_a);
   module.def("explain", &explain, "path"_a, "what_if"_a);
   module.def("mixed_numerics", &mixed_numerics, "paths"_a);
   module.def(

@@ -297,12 +297,11 @@ void bind_sweep(nb::module_& module) {
             sweep.is_retimed = is_retimed;
             sweep.text = std::move(text);
             sweep.base_text = std::move(base_text);
-            new (place) Sweep(
-                std::move(sweep), std::move(parts_of), codes,
-                {.retry_failed = retry_failed,
-                 .replace_others = overwrite,
-                 .corrections = keep_outdated ? run::Corrections::kNone : run::Corrections::kAll},
-                study);
+            new (place) Sweep(std::move(sweep), std::move(parts_of), codes,
+                              {.retry_failed = retry_failed,
+                               .replace_others = overwrite,
+                               .keep_outdated = keep_outdated},
+                              study);
           },
           "file"_a, "text"_a.none(), "base_text"_a.none(), "folder"_a, "set"_a, "params"_a,
           "parts_of"_a.none(), "has_model"_a, "retry_failed"_a, "overwrite"_a, "study"_a.none(),

@@ -43,7 +43,7 @@ void Watcher::expect(const run::Assembly& parts, bool is_pilot) {
 nb::dict Watcher::to_dict(const results::EvaluationRow& row,
                           const results::MetricRow& metrics) const {
   nb::dict values = columns_of(row);
-  results::MetricRow whole = metrics;  // a checkpoint of an earlier version has no weighted means
+  results::MetricRow whole = metrics;  // the weighted means are optional
   whole.local_test_weighted.resize(metrics.test.size(), results::kNone);
   if (!metrics.test.empty())
     values.update(nb::module_::import_("consim._output.metric_names")

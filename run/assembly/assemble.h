@@ -37,7 +37,7 @@ Assembly assemble(const scenarios::Scenario& scenario,
 Assembly assemble_on(const scenarios::Scenario& scenario, Machine machine);
 
 /// Builds the algorithm and declares its variables, which the Swarm needs. Both arguments must
-/// outlive the result, because loading an older checkpoint may build further algorithms from them.
+/// outlive the result, because loading a checkpoint may build further algorithms from them.
 std::unique_ptr<sim::Algorithm> make_algorithm(const Assembly& parts, sim::Variables& variables);
 /// Returns the roles that the scenario's algorithm gives its nodes, if its code is there.
 sim::Roles roles_of(const scenarios::Scenario& scenario, sim::Variables variables = {});

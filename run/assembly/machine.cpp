@@ -81,13 +81,11 @@ Task network_task(const Scenario& scenario, const NetworkWorkload& workload,
   if (has_one_batch) keep_one_batch(config);
   models::Dataset data = models::load(config);
   std::string note = data.has_classes() ? "" : models::note_on(config, data);
-  const bool leaves_out_tests = config.test_samples_evaluated < data.test.size();
   return {.learner = make_learner ? make_learner(config, std::move(data))
                                   : models::make_network_learner(config, std::move(data)),
           .note = std::move(note),
           .data_dir = models::data_place(workload.dataset),
-          .has_one_batch = has_one_batch,
-          .leaves_out_tests = leaves_out_tests};
+          .has_one_batch = has_one_batch};
 }
 
 // Returns the step time of each node, or with client sampling of each client.
@@ -337,7 +335,6 @@ Machine make_machine(const Scenario& scenario, Task task) {
           .data_note = std::move(task.note),
           .data_dir = std::move(task.data_dir),
           .has_one_batch = task.has_one_batch,
-          .leaves_out_tests = task.leaves_out_tests,
           .steps_per_epoch = steps,
           .work = std::move(work),
           .cluster = std::move(cluster),

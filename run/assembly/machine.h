@@ -39,7 +39,6 @@ struct Task {
   std::optional<std::string> data_dir = {};  ///< directory that the data were read from
   /// Only one synthetic mini-batch was generated, which suffices to count the work.
   bool has_one_batch = false;
-  bool leaves_out_tests = false;  ///< evaluations use a subset of the test set
 };
 
 using scenarios::needs_learner;
@@ -56,8 +55,7 @@ struct Machine {
   std::unique_ptr<sim::Learner> learner = {};  ///< may be null in a timing-only run
   std::string data_note = {};                  ///< Task::note
   std::optional<std::string> data_dir = {};
-  bool has_one_batch = false;     ///< Task::has_one_batch
-  bool leaves_out_tests = false;  ///< Task::leaves_out_tests
+  bool has_one_batch = false;  ///< Task::has_one_batch
   std::int64_t steps_per_epoch = 1;
   sim::StepWork work = {};  ///< work of one training step; empty without a learner
   sim::Cluster cluster = {};

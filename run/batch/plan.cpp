@@ -86,8 +86,8 @@ void keep_former_defaults(std::vector<scenarios::SweepPoint>& points) {
       const results::ResultFile file = results::read_description(*point.scenario.output.path);
       stored[point.name] = stored_like(point.scenario, file);
       stored.try_emplace(point.name_without_seed, stored[point.name]);
-      if (file.summary.attributes.program_numerics < version) oldest = point.name;
-      version = std::min(version, file.summary.attributes.program_numerics);
+      if (file.summary.attributes.numerics_version < version) oldest = point.name;
+      version = std::min(version, file.summary.attributes.numerics_version);
     });
   if (oldest.empty()) return;
   for (scenarios::SweepPoint& point : points) {
@@ -193,7 +193,7 @@ std::vector<double> saved_fractions(const Batch& batch) {
 
 Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing) {
   keep_former_names(points);
-  if (existing.corrections == Corrections::kNone) keep_former_defaults(points);
+  if (existing.keep_outdated) keep_former_defaults(points);
   std::vector<WantedRun> wanted;
   for (const scenarios::SweepPoint& point : points)
     wanted.push_back({point.scenario, *point.scenario.output.path, point.until, point.code});

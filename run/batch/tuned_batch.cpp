@@ -154,9 +154,6 @@ std::vector<scenarios::SweepPoint> load_points(const scenarios::SweepRequest& sw
 TunedBatch plan_tuned(std::vector<scenarios::SweepPoint> points, BatchRequest request) {
   TunedBatch plan{.request = std::move(request)};
   const scenarios::SweepRequest& sweep = plan.request.sweep;
-  if (Corrections& which = plan.request.existing.corrections;
-      sweep.is_retimed && which == Corrections::kAll)
-    which = Corrections::kOfTraining;
   plan.trials = scenarios::load_trials(sweep);
   if (plan.trials.points.empty()) {
     plan.batch = checked_plan(std::move(points), sweep.directory, plan.request);

@@ -10,7 +10,7 @@
 //
 // A file is compared only if it has a fingerprint on both sides. So a result stays usable if its
 // inputs have been deleted, if a dataset's archive has been unpacked, if a library has been rebuilt
-// for another version of consim, or if an earlier release stored no fingerprints.
+// for another version of consim, or if the result has no fingerprints.
 //
 // Complexity: a process reads each file once, unless it was modified recently or since then.
 #pragma once

@@ -130,7 +130,7 @@ Scenario as_resumed(const Scenario& scenario, const std::vector<fs::path>& resul
       if (!fs::exists(result)) continue;
       const results::ResultFile file = results::read_description(result);
       return with_former_defaults(scenario, StoredRun(file).scenario(),
-                                  file.summary.attributes.program_numerics);
+                                  file.summary.attributes.numerics_version);
     } catch (const base::InputError&) {  // the run itself reports a damaged result
     }
   return scenario;

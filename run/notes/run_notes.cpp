@@ -35,10 +35,8 @@ std::vector<std::string> first_notes(const scenarios::Scenario& scenario, const 
 }
 
 std::string other_build_note(const std::filesystem::path& checkpoint,
-                             const record::CheckpointTexts& texts,
-                             const scenarios::Scenario& scenario, const Assembly& parts) {
-  const std::string before = as_used(text_of(texts, "numerics"), scenario, parts);
-  const std::string now = as_used(numerics(parts), scenario, parts);
+                             const record::CheckpointTexts& texts, const Assembly& parts) {
+  const std::string before = text_of(texts, "numerics"), now = numerics(parts);
   if (before == now) return "";
   const NumericsText stored(before), own(now);
   if (text_of(texts, "program") == program() && stored.networks != own.networks)

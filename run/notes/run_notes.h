@@ -22,8 +22,7 @@ std::vector<std::string> first_notes(const scenarios::Scenario& scenario, const 
 
 /// Describes how the numerics of a checkpoint differ from those of this build.
 std::string other_build_note(const std::filesystem::path& checkpoint,
-                             const record::CheckpointTexts& texts,
-                             const scenarios::Scenario& scenario, const Assembly& parts);
+                             const record::CheckpointTexts& texts, const Assembly& parts);
 
 /// Warns of a stopping criterion on an accuracy that the model doesn't have.
 std::string missing_accuracy_note(const scenarios::Scenario& scenario,

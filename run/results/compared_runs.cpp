@@ -451,7 +451,7 @@ std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, co
   CommonPaths paths(runs);
   for (ComparedRun& run : runs) {
     run.scenario = paths.scenario_of(run.file);
-    // Earlier versions named the runs of a sweep also after secrets.
+    // The stored name of a run may contain a secret.
     run.scenario.name = without_secrets(run.scenario.name, run.scenario);
   }
   paths.note_versions(note);

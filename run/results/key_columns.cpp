@@ -101,7 +101,7 @@ std::vector<KeyColumn> group_columns(const std::vector<ComparedRun>& runs) {
   for (const ComparedRun& one : runs)
     numerics.values.push_back(calculations_of(one.file.summary.attributes));
   const bool is_same = std::ranges::count(numerics.values, numerics.values[0]) == std::ssize(runs);
-  if (!is_same && !numerics_note(runs).empty()) shown.push_back(numerics);
+  if (!is_same) shown.push_back(numerics);
   return shown;
 }
 

@@ -11,7 +11,6 @@
 #include "base/errors.h"
 #include "base/hash.h"
 #include "base/option_names.h"
-#include "models/model_learner.h"
 #include "run/inputs/input_files.h"
 #include "run/inputs/stored_run.h"
 #include "run/options.h"
@@ -111,14 +110,6 @@ std::string learner_fingerprint(const Assembly& parts) {
   return parts.machine.learner ? fmt::format("{:016x}", parts.machine.learner->fingerprint()) : "";
 }
 
-std::uint64_t stored_fingerprint(const record::CheckpointTexts& texts) {
-  return std::strtoull(text_of(texts, "learner").c_str(), nullptr, 16);
-}
-
-models::EarlierReleases* earlier_releases(const Assembly& parts) {
-  return dynamic_cast<models::EarlierReleases*>(parts.machine.learner.get());
-}
-
 // Returns a fingerprint of the names and sizes of the parameter and buffer tensors.
 std::string layout_fingerprint(const Assembly& parts) {
   if (!parts.machine.learner) return "";
@@ -139,15 +130,18 @@ bool is_from_other_build(const record::CheckpointTexts& texts, const Assembly& p
 
 // Returns whether the checkpoint has the learner's data and model. Early versions didn't record
 // them.
-bool has_same_learner(const record::CheckpointTexts& texts, const Assembly& parts) {
+bool has_same_learner(const record::Checkpoint& checkpoint, const Assembly& parts) {
+  const record::CheckpointTexts& texts = checkpoint.texts();
   const std::string before = text_of(texts, "learner"), layout = text_of(texts, "layout");
   // Synthetic images can't have changed, but earlier versions generated more of them.
   if (before.empty() || parts.machine.has_one_batch) return true;
-  if (is_from_other_build(texts, parts) && !layout.empty() && layout != layout_fingerprint(parts))
-    return false;
-  const models::EarlierReleases* earlier = earlier_releases(parts);
-  return before == learner_fingerprint(parts) ||
-         (earlier != nullptr && earlier->had_fingerprint(stored_fingerprint(texts)));
+  if (is_from_other_build(texts, parts))
+    return before == learner_fingerprint(parts) &&
+           (layout.empty() || layout == layout_fingerprint(parts));
+  // Runs that began by numerics version 4 have fingerprints of another kind, until they are saved
+  // in format 17. Only their layout is compared, when the state is loaded.
+  if (checkpoint.version() < 17 && programs_of(texts).numerics_version <= 4) return true;
+  return before == learner_fingerprint(parts);
 }
 
 std::uint64_t schedule_digest(const sim::Rule& rule, std::int64_t begin, std::int64_t end) {
@@ -237,7 +231,7 @@ bool has_same_algorithms(const record::Checkpoint& checkpoint, const Assembly& p
 bool has_same_files(const record::Checkpoint& checkpoint, const Scenario& scenario,
                     const Assembly& parts, std::size_t phases) {
   const record::CheckpointTexts& texts = checkpoint.texts();
-  if (!has_same_algorithms(checkpoint, parts, phases) || !has_same_learner(texts, parts) ||
+  if (!has_same_algorithms(checkpoint, parts, phases) || !has_same_learner(checkpoint, parts) ||
       !changed_inputs(text_of(texts, "libraries"), scenario).empty())
     return false;
   const std::string before = text_of(texts, "learner");  // absent in earlier versions
@@ -248,9 +242,12 @@ bool has_same_files(const record::Checkpoint& checkpoint, const Scenario& scenar
   return are_weights_rounded(scenario) && text_of(texts, "numerics") != numerics(parts);
 }
 
+// The Python package of revision 5e45d5a9 had batch norm's counters in its rows, and stored no
+// layout. Runs that it began keep them.
 void use_layout_of(const record::CheckpointTexts& texts, const Assembly& parts) {
-  if (models::EarlierReleases* earlier = earlier_releases(parts))
-    earlier->use_layout_of(stored_fingerprint(texts));
+  if (parts.machine.learner && NumericsText(text_of(texts, "numerics")).is_from_python &&
+      text_of(texts, "layout") != layout_fingerprint(parts))
+    parts.machine.learner->keep_counters();
 }
 
 std::optional<record::Checkpoint> own_checkpoint(const fs::path& output, const Scenario& scenario) {
@@ -277,8 +274,7 @@ void require_same_files(const fs::path& output, const record::Checkpoint& checkp
                      : "a custom algorithm now stores or exchanges different variables",
         .allowed =
             "restore the previous version of the algorithm, or " + advice_to_start_over(output)});
-  if (const auto& texts = checkpoint.texts();
-      is_from_other_build(texts, parts) && !has_same_learner(texts, parts))
+  if (is_from_other_build(checkpoint.texts(), parts) && !has_same_learner(checkpoint, parts))
     throw base::InputError(base::Problem{
         .file = record::checkpoint_path(output).string(),
         .what = fmt::format(

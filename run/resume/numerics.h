@@ -19,27 +19,8 @@
 
 namespace consim::run {
 
-/// Returns the latest numerics version, up to `program`, that changed the results of this kind of
-/// run.
-std::int64_t calculations(const scenarios::Scenario& scenario, const Assembly& parts,
-                          std::int64_t program = base::kNumericsVersion);
-
-/// The corrections that make a stored run outdated.
-enum class Corrections : std::uint8_t {
-  kNone,
-  kOfTraining,  ///< not those of simulated times alone
-  kAll,
-};
-/// Returns the latest numerics version that may have changed this kind of run since the result
-/// `file` began, or 0 if there is none. Reads no data and builds no model.
-std::int64_t later_correction(const scenarios::Scenario& scenario, const results::ResultFile& file,
-                              Corrections which);
-
 /// Returns the numerics text of this build, including the library that computes gradients.
 std::string numerics(const Assembly& parts);
-
-/// Returns `text` with each numerics version replaced by the one that is relevant to this run.
-std::string as_used(std::string text, const scenarios::Scenario& scenario, const Assembly& parts);
 
 /// The builds that computed parts of a run, as recorded in its result file.
 struct Programs {
@@ -54,6 +35,12 @@ std::string difference(std::string_view before, std::string_view now);
 
 /// Returns a result's numerics version: "version 2", or "version 1 and 2" if both contributed.
 std::string calculations_of(const results::RootAttributes& attributes);
+
+/// Returns whether a result's times include the average with which DDP starts, as before
+/// version 17.
+inline bool pays_for_ddp_start(const results::RootAttributes& attributes) {
+  return attributes.numerics_version < 17;
+}
 
 /// Returns a warning that names results from different numerics versions and points to the list of
 /// changes, or an empty string if all results are comparable.

@@ -29,7 +29,7 @@ StudyClock::StudyClock(const StudyDesign& design) {
 }
 
 PhaseTimes StudyClock::times_of(const results::ResultFile& file) {
-  if (file.summary.attributes.program_numerics != base::kNumericsVersion) {
+  if (file.summary.attributes.numerics_version != base::kNumericsVersion) {
     try {
       PhaseTimes times = retimed(file, {});
       has_retimed_ = true;

@@ -48,7 +48,7 @@ struct StudyOptions : CriterionOptions {
   std::optional<double> ddp_learning_rate = {};  ///< the peak; by default, the scenario's
   bool has_local_tests = false;    ///< whether the caller gives each node its own test set
   bool has_own_optimizer = false;  ///< whether the caller replaces the scenario's optimizer
-  bool keeps_outdated = false;     ///< whether a study of an earlier version keeps its defaults
+  bool keeps_outdated = false;     ///< whether a study keeps the defaults of its stored runs
 };
 
 /// The scenario that is studied.

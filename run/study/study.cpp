@@ -32,7 +32,7 @@ constexpr std::string_view kFigureMark = "<!-- Written by consim study. -->\n";
 constexpr std::string_view kAnswerMark = "{\n  \"summary\":";
 constexpr std::size_t kMaxFileBytes = std::size_t{1} << 26;
 
-// Earlier versions ran DDP with each node's gradient clipped. Such results stay, beside new ones.
+// A stored arm that clips each node's gradient isn't DDP, so it stays beside the new one.
 void avoid_former_ddp(StudyDesign& design, const fs::path& folder) {
   const fs::path first =
       folder / fmt::format("{},seed={}.h5", design.ddp_arm, design.baseline.seed);
@@ -61,7 +61,7 @@ base::Bytes recorded_size(const fs::path& result) try {
 StudySubject as_begun(StudySubject subject, const fs::path& folder) {
   const fs::path first = first_result(folder, subject.scenario);
   if (!fs::exists(first)) return subject;
-  const std::int64_t version = results::read_summary(first).attributes.program_numerics;
+  const std::int64_t version = results::read_summary(first).attributes.numerics_version;
   subject.scenario = as_resumed(with_former_defaults(subject.scenario, version), {first});
   return subject;
 }

@@ -9,6 +9,7 @@
 
 #include "base/errors.h"
 #include "run/notes/starvation.h"
+#include "run/resume/numerics.h"
 #include "run/timing/remedies.h"
 #include "run/timing/retiming.h"
 #include "scenarios/loading/stored.h"
@@ -58,8 +59,7 @@ std::int64_t once_ns(const scenarios::Scenario& stored, const results::ResultFil
   for (std::size_t i = 1; i < phases_run(stored); ++i)
     if (has_initial_average(algorithm_of(stored, i)))  // the timeline ends too early
       return Retiming(file).with({}).once.count();
-  // DDP's initial average is free from numerics version 17 on.
-  if (averages_gradients(algorithm_of(stored, 0)) && file.summary.attributes.program_numerics >= 17)
+  if (averages_gradients(algorithm_of(stored, 0)) && !pays_for_ddp_start(file.summary.attributes))
     return 0;
   return has_initial_average(algorithm_of(stored, 0)) ? first_collective_ns(file) : 0;
 }

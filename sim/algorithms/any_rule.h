@@ -19,10 +19,6 @@
 #include "base/description/tagged.h"
 #include "sim/algorithms/rule.h"
 
-#if __has_include(<fmt/format.h>)
-#include <fmt/format.h>  // which algorithms of earlier versions had from here
-#endif
-
 namespace consim::sim {
 
 /// The type-erased, immutable configuration of a rule.

@@ -155,9 +155,10 @@ class Gossip final : public Algorithm {
     archive.in_place(nodes_);
     archive(policy_, counted_, rounds_);
     if (relay_) archive(*relay_);
-    if constexpr (Archive::kLoading) knows_late_ = false;
+    if constexpr (Archive::kLoading) knows_late_ = false;  // before format 6, none was late
     archive.since(6, knows_late_);
     archive(clients_, averages_, round_ends_);
+    // Before format 17, a short round stayed open. It still does if a node has begun its last step.
     if constexpr (Archive::kLoading)
       ends_round_ = std::ranges::all_of(
           nodes_, [&](const NodeState& node) { return node.now.step + 1 < config_.steps.end; });
@@ -225,11 +226,9 @@ class Gossip final : public Algorithm {
   MixingRounds rounds_;
   const Neighbours* fixed_;  ///< null if the graph varies between rounds
   ExchangePlan plan_;
-  /// False when resuming an older version's checkpoint, where late variables used the current
-  /// matrices.
-  bool knows_late_ = true;
-  /// False if a node had begun the last step in an older version, which left a short round open.
-  bool ends_round_ = true;
+  // These two determine the rounds to which stored tags refer, so a checkpoint decides them.
+  bool knows_late_ = true;         ///< whether late variables use the previous step's matrices
+  bool ends_round_ = true;         ///< whether the last step ends a short round
   std::optional<RelaySum> relay_;  ///< set if the rule mixes by RelaySums
 
   std::vector<NodeState> nodes_;

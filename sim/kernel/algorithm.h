@@ -97,7 +97,7 @@ class Algorithm {
   virtual bool has_quorum(std::uint32_t /*step*/) const { return false; }
   /// Called when an average with a quorum starts. No more nodes can join it.
   virtual void has_begun(Tag) {}
-  /// Whether it sends EventKind::kReply, which checkpoints before format 10 store as round 1.
+  /// Whether it sends EventKind::kReply.
   virtual bool sends_replies() const { return false; }
   /// Makes the run end after this many steps, without changing its schedules (Engine::end_at).
   virtual void end_at(std::uint32_t /*steps*/) {}

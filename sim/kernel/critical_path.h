@@ -118,7 +118,7 @@ class CriticalPath {
   /// Gives what is scheduled next the same cause as the event being handled, which is only a timer.
   void skips_timer() { current_ = pending_.parent; }
 
-  /// False after loading a checkpoint of an earlier version, which has no path.
+  /// False after loading a checkpoint that has no path.
   bool is_complete() const { return is_complete_; }
   /// Returns the path that ends at `now`, the engine's time. The run must not continue afterwards.
   Result finish(base::Time now);

@@ -253,6 +253,7 @@ Swarm& Engine::execute_now(NodeId node) {
 // Checkpoints before format 10 mark a quorum by its size, and store a message's number_in_step
 // as its round.
 void Engine::restore_kinds() {
+  constexpr std::uint64_t kWithQuorum = 1;
   const auto restore = [&](Event& event) {
     if (event.event_class == EventClass::kCollectiveDone && event.size_bytes == kWithQuorum) {
       event.kind = EventKind::kQuorum;
@@ -271,6 +272,15 @@ void Engine::restore_kinds() {
     queue_.push(event);
   }
   if (flows_) flows_->change_all(restore);
+}
+
+// In a run that began before format 16, no message has waited for its receiver, so nothing says
+// which rounds a node has entered. It posts all of its current step; later steps post their own.
+void Engine::restore_turns() {
+  for (NodeId node = 0; node < cluster_.nodes; ++node) {
+    const auto step = static_cast<std::uint32_t>(members_.first_step(node) + at(node).steps);
+    post(node, {.tag = {step, std::numeric_limits<std::uint32_t>::max()}});
+  }
 }
 
 void Engine::check_loaded() const {

@@ -184,15 +184,16 @@ class Engine final : private Driver {
     if (flows_) archive(*flows_);
     if (dispatch_)
       archive.since(cluster_.link.host_bandwidth || cluster_.fabric.is_store ? 0 : 16, *dispatch_);
-    if constexpr (Archive::kLoading) is_legacy_ = true;
-    archive.since(16, is_legacy_, rendezvous_, connections_, buckets_);
-    if constexpr (Archive::kLoading) {
+    bool lacks_turns = Archive::kLoading;
+    archive.since(16, lacks_turns, rendezvous_, connections_, buckets_);
+    if constexpr (Archive::kLoading) {  // before format 17, messages counted when they were issued
       counted_before_.clear();
       for (const NodeAccount& node : nodes_) counted_before_.push_back(node.sequence);
     }
     archive.since(17, counted_before_, bookings_, leaving_);
     if (!has_kinds) restore_kinds();
     if constexpr (Archive::kLoading) check_loaded();
+    if (lacks_turns) restore_turns();
   }
 
  private:
@@ -257,6 +258,7 @@ class Engine final : private Driver {
   bool decide(const Collectives::Started& collective);
   void end_step(NodeId node, EndStep intent);
   void restore_kinds();
+  void restore_turns();
   void check_loaded() const;
   /// Whether `time` is within the clock's range. If not, the run ends.
   bool reaches(base::Time time) {
@@ -333,9 +335,6 @@ class Engine final : private Driver {
   SendLibrary library_;    ///< of the algorithm's messages
   /// The size, ranks and cost of NCCL's last send. Without a fabric, nothing else decides the cost.
   std::tuple<base::Bytes, int, SendCost> last_send_ = {};
-  /// Whether the run began before checkpoint format 16. It then continues as it began: messages
-  /// leave at once and whole, without NCCL's costs.
-  bool is_legacy_ = false;
 
   EventQueue queue_;
   Network network_;
@@ -359,8 +358,7 @@ class Engine final : private Driver {
   std::int64_t bytes_sent_ = 0;
   std::vector<Booking> bookings_;  ///< a heap, with the earliest end first
   std::vector<Leaving> leaving_;   ///< by node; empty until a message leaves alone
-  /// By node, after a checkpoint before format 17: the messages with lower sequence numbers were
-  /// counted when they were issued. Otherwise empty.
+  /// By node, or empty: the messages with lower sequence numbers are already in the traffic.
   std::vector<std::uint32_t> counted_before_;
   base::Hash64 event_hash_;
 

@@ -91,7 +91,6 @@ base::Bandwidth Engine::rate_of(const Event& message) {
 }
 
 inline SendCost Engine::library_cost(const Event& message, SendLibrary library) {
-  if (is_legacy_) return {};
   // gloo's sender waits for the receiver's notification.
   if (library.nccl_ranks == 0)
     return {library.is_gloo && message.is_matched ? latency_of(message) : base::Duration{}};
@@ -223,7 +222,7 @@ void Engine::send(NodeId id, const Send& intent) {
   base::Bytes size = size_of(id, intent);
   if (!buckets_.empty() && intent.is_synchronous) [[unlikely]]
     size.count -= finish_buckets(id, intent.tag).count;
-  const bool waits = intent.is_synchronous && !is_legacy_;
+  const bool waits = intent.is_synchronous;
   Event message{.time = now_, .target = intent.to, .source = id, .tag = intent.tag};
   set_fields(message, {checked(size), EventClass::kPacketArrived, waits, intent.kind, waits});
   if (intent.expires) [[unlikely]] {
@@ -256,7 +255,7 @@ void Engine::post(NodeId node, Rendezvous::Turn turn) {
 
 void Engine::begin_buckets(NodeId node, const Overlap& what) {
   const base::Bytes size = sizes_.of(what.variables);
-  if (buckets_.empty() || is_legacy_ || size <= cluster_.gossip_bucket() ||
+  if (buckets_.empty() || size <= cluster_.gossip_bucket() ||
       (what.variables & sizes_.conditional).size() > 0)
     return;
   buckets_of(node) = {cluster_, what.tag, size, compute_time(cluster_, node, what.tag.step),

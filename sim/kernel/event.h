@@ -44,10 +44,6 @@ struct Tag {
 /// Number of bits in which an Event stores the size of its message.
 inline constexpr int kSizeBits = 56;
 
-/// Value of Event::size_bytes that marks a collective with a quorum in checkpoints before
-/// format 10.
-inline constexpr std::uint64_t kWithQuorum = 1;
-
 // These two are no `enum class`, because g++ 12 can't convert a braced list to a struct if it omits
 // a narrow bit-field of such a type.
 

@@ -13,8 +13,8 @@ std::uint32_t step_of(const Payload& event) {
 
 }  // namespace
 
-Phases::Phases(Algorithms algorithms, std::function<Algorithms()> legacy_phases)
-    : legacy_phases_(std::move(legacy_phases)) {
+Phases::Phases(Algorithms algorithms, std::function<Algorithms()> separate_phases)
+    : separate_phases_(std::move(separate_phases)) {
   set_algorithms(std::move(algorithms));
 }
 
@@ -55,15 +55,15 @@ Decision Phases::decide(Tag tag, const Measurement& measured) {
 }
 
 void Phases::save(base::Saver& saver) {
-  saver.since(6, is_legacy_);
+  saver.since(6, are_separate_);
   saver(begun_);
   for (std::size_t i = 0; i < begun_; ++i) algorithms_[i]->save(saver);
 }
 
 void Phases::load(base::Loader& loader) {
-  is_legacy_ = true;
-  loader.since(6, is_legacy_);
-  if (is_legacy_ && legacy_phases_) set_algorithms(legacy_phases_());
+  are_separate_ = true;  // in a run that began before format 6
+  loader.since(6, are_separate_);
+  if (are_separate_ && separate_phases_) set_algorithms(separate_phases_());
   loader(begun_);
   base::require_loaded(begun_ >= 1 && begun_ <= algorithms_.size(),
                        "invalid number of started phases");

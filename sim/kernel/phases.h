@@ -27,9 +27,9 @@ class Phases final : public Algorithm {
  public:
   using Algorithms = std::vector<std::unique_ptr<Algorithm>>;
 
-  /// `legacy_phases` builds the algorithms with which checkpoints before format 6 were written. By
-  /// default these are the same as `algorithms`.
-  explicit Phases(Algorithms algorithms, std::function<Algorithms()> legacy_phases = {});
+  /// If `algorithms` joins some phases, `separate_phases` builds one algorithm for each, in case a
+  /// checkpoint has their states separately.
+  explicit Phases(Algorithms algorithms, std::function<Algorithms()> separate_phases = {});
 
   StepRange steps() const override { return {0, algorithms_.back()->steps().end}; }
   bool asynchronous() const override { return algorithms_.front()->asynchronous(); }
@@ -57,10 +57,10 @@ class Phases final : public Algorithm {
   void set_algorithms(Algorithms algorithms);
 
   Algorithms algorithms_;
-  std::function<Algorithms()> legacy_phases_;  ///< empty if old checkpoints have the same phases
-  std::vector<std::uint32_t> begins_;          ///< first step of each phase
-  std::size_t begun_ = 1;                      ///< number of phases that some node has reached
-  bool is_legacy_ = false;
+  std::function<Algorithms()> separate_phases_;  ///< may be empty
+  std::vector<std::uint32_t> begins_;            ///< first step of each phase
+  std::size_t begun_ = 1;                        ///< number of phases that some node has reached
+  bool are_separate_ = false;
 };
 
 }  // namespace consim::sim

@@ -99,7 +99,7 @@ class ClientModels {
   /// Like `after`, but also within a round, for the last measured evaluation step.
   SharedCopy latest(NodeId client, std::int64_t step) const;
 
-  /// Converts the private buffers of a checkpoint before format 15.
+  /// Converts loaded private buffers from PrivateColumns::former_buffers.
   std::vector<std::byte> in_present_columns(std::span<const std::byte> former) const;
 
   TensorWork& work_;

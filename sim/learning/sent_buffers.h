@@ -36,7 +36,7 @@ class SentBuffers {
   void forget(VersionId version) { copies_.erase(version); }
 
   // The following functions require that all tasks have finished.
-  /// Takes a version's buffers from the row in which checkpoints before format 15 have them.
+  /// Takes a version's buffers from the row into which a checkpoint has loaded them.
   void adopt_row(VersionId version, RowId row);
   bool has(VersionId version) const { return copies_.contains(version); }
   void persist(base::Saver& saver);

@@ -412,7 +412,7 @@ void write_root(Hdf5Id file, const results::RootAttributes& root) {
   create_attribute(file, {"threads", root.threads});
   results::create_unsigned(file, "seed", root.seed);
   create_attribute(file, {"numerics_version", root.numerics_version});
-  create_attribute(file, {"program_numerics", root.program_numerics});
+  create_attribute(file, {"program_numerics", root.numerics_version});
   create_attribute(file, {"continued_by", root.continued_by});
   create_attribute(file, {"input_files", root.input_files});
   create_attribute(file, {"directory", root.directory});

@@ -431,7 +431,7 @@ bool ResultWriter::append_values(const EvaluationRow& row) {
 }
 bool ResultWriter::append(const EventRow& row) { return append(tables_->events, row, false); }
 bool ResultWriter::append(const MetricRow& row) {
-  MetricRow whole = row;  // scripts and earlier versions have no weighted means
+  MetricRow whole = row;  // the weighted means are optional
   whole.local_test_weighted.resize(row.test.size(), results::kNone);
   return keep(tables_->metrics, whole);
 }

@@ -28,7 +28,6 @@ struct RootAttributes {
   std::int64_t threads = 1;
   std::uint64_t seed = 0;
   std::int64_t numerics_version = base::kNumericsVersion;
-  std::int64_t program_numerics = base::kNumericsVersion;  ///< the newest that the build knows
   std::string continued_by = {};  ///< other builds that resumed the run, separated by "; "
   std::string input_files =
       {};  ///< fingerprints of the files that it read (run/inputs/input_files.h)
@@ -108,7 +107,7 @@ struct WorkRecord {
   bool operator==(const WorkRecord&) const = default;
 };
 
-/// /cluster: what the simulation has derived from the scenario. Earlier versions didn't record it.
+/// /cluster: what the simulation has derived from the scenario. The group is optional.
 struct ClusterRecord {
   std::vector<std::int64_t> step_ns =
       {};  ///< nominal step time: one for all nodes, or one per node

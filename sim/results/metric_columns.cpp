@@ -1,6 +1,5 @@
 #include "sim/results/metric_columns.h"
 
-#include <algorithm>
 #include <set>
 
 namespace consim::results {
@@ -28,21 +27,6 @@ std::vector<MetricColumn> metric_columns(const std::vector<std::string>& metrics
 
 std::vector<MetricColumn> metric_columns(const ResultFile& file) {
   return metric_columns(file.metrics, has_logged_metrics(file));
-}
-
-bool is_respelled(const std::string& one, const std::string& other) {
-  const auto former = [](char c) { return c == '/' || c == '.' || c == ' ' || c == '-' ? '_' : c; };
-  return std::ranges::equal(one, other, {}, former) || std::ranges::equal(other, one, {}, former);
-}
-
-std::optional<std::size_t> find_metric(const std::vector<std::string>& metrics,
-                                       const std::string& name) {
-  const auto matches = [&](const std::string& metric) { return is_respelled(metric, name); };
-  auto found = std::ranges::find(metrics, name);
-  if (found == metrics.end() && std::ranges::count_if(metrics, matches) == 1)
-    found = std::ranges::find_if(metrics, matches);
-  if (found == metrics.end()) return std::nullopt;
-  return static_cast<std::size_t>(found - metrics.begin());
 }
 
 }  // namespace consim::results

@@ -10,7 +10,6 @@
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -37,12 +36,5 @@ bool has_logged_metrics(const ResultFile& file);
 /// kept.
 std::vector<MetricColumn> metric_columns(const std::vector<std::string>& metrics, bool are_logged);
 std::vector<MetricColumn> metric_columns(const ResultFile& file);
-
-/// Returns whether one name is the other as earlier versions stored it: "val_loss" for "val/loss".
-bool is_respelled(const std::string& one, const std::string& other);
-
-/// Returns the index of the metric with this name, or else of the only one that is a respelling.
-std::optional<std::size_t> find_metric(const std::vector<std::string>& metrics,
-                                       const std::string& name);
 
 }  // namespace consim::results

@@ -125,8 +125,8 @@ void read_root(Inspection& inspection, ResultSummary& summary) {
   with_attribute(inspection, "seed", [&] { root.seed = read_unsigned(file, "seed"); });
   root.numerics_version = earlier_numerics_version(file);
   read("numerics_version", root.numerics_version);
-  root.program_numerics = root.numerics_version;
-  read("program_numerics", root.program_numerics);
+  // Up to 0.2.0, that was the last version to have changed the run, and only this is its build's.
+  read("program_numerics", root.numerics_version);
   read("continued_by", root.continued_by);
   read("input_files", root.input_files);
   read("directory", root.directory);
@@ -401,6 +401,19 @@ ResultFile read_description(const std::filesystem::path& path) { return read(pat
 
 ResultSummary read_summary(const std::filesystem::path& path) {
   return std::move(read(path, [](Inspection&, ResultFile&) {}).summary);
+}
+
+std::optional<std::size_t> find_metric(const std::vector<std::string>& metrics,
+                                       const std::string& name) {
+  const auto former = [](char c) { return c == '/' || c == '.' || c == ' ' || c == '-' ? '_' : c; };
+  const auto matches = [&](const std::string& one) {
+    return std::ranges::equal(one, name, {}, former) || std::ranges::equal(name, one, {}, former);
+  };
+  auto found = std::ranges::find(metrics, name);
+  if (found == metrics.end() && std::ranges::count_if(metrics, matches) == 1)
+    found = std::ranges::find_if(metrics, matches);
+  if (found == metrics.end()) return std::nullopt;
+  return static_cast<std::size_t>(found - metrics.begin());
 }
 
 namespace {

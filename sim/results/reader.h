@@ -98,6 +98,11 @@ void read_in_pieces(const std::filesystem::path& path,
 ResultFile read_description(const std::filesystem::path& path);
 ResultSummary read_summary(const std::filesystem::path& path);
 
+/// Returns the index of the metric with this name, or else of the only one with its other spelling:
+/// early versions stored a logged "val/loss" as "val_loss".
+std::optional<std::size_t> find_metric(const std::vector<std::string>& metrics,
+                                       const std::string& name);
+
 // Reads a trained model from a result file.
 //
 //   const StoredModel model = read_model("ring.h5");           // the averaged one

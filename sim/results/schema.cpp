@@ -90,8 +90,8 @@ constexpr auto kRootAttributes = std::to_array<AttributeText>({
     {"numerics_version", "integer",
      "version of the numerics: results with the same version are comparable", kAdded},
     {"program_numerics", "integer",
-     "newest numerics version of the build; numerics_version is the last one that changed runs of "
-     "this kind",
+     "numerics version of the build that began the run; it overrides numerics_version, which may "
+     "be lower in files up to 0.2.0",
      kAdded},
     {"continued_by", "text",
      "other builds that resumed the run and may round differently; empty if none", kAdded},

@@ -1,48 +1,49 @@
-"""Runs that revision ddd03a7 was stopped in are continued, and end with its own numbers.
+"""Runs that revisions ddd03a7 and 6de78700 were stopped in are resumed, and end with those revisions' numbers.
 
-One for each algorithm, and for what else a checkpoint can hold. If a hash here differs, stored results can't be
+There is one for each algorithm, and for what else a checkpoint can hold. If a value here differs, stored results can't be
 compared with new ones: raise the version in base/numerics_version.h and say in run/resume/numerics.cpp what is
 different.
 """
 
 import json
+import pathlib
 import unittest
 
 import program
+from program import h5py, numpy
+
+LAST_STEPS = json.loads((pathlib.Path(__file__).resolve().parents[1] / "released/last-steps.json").read_text())
 
 
 class Continued(program.ProgramTest):
-    def test_each_ends_with_its_own_hash(self):
-        stored = program.unpack_released("checkpoints-ddd03a7", self.folder)
-        hashes = json.loads((stored / "hashes.json").read_text())
-        self.assertGreater(len(hashes), 35)
+    def resume_all(self, archive, same_times, corrected=None):
+        """Only the runs in `same_times` keep their hash: it covers the times, and synchronous gossip has other ones."""
+        stored = program.unpack_released(archive, self.folder)
+        hashes = json.loads((stored / "hashes.json").read_text()) | (corrected or {})
+        self.assertEqual(list(hashes), list(LAST_STEPS[archive]))
         for name, reached in hashes.items():
             with self.subTest(name):
                 done = self.run_ok("run", stored / f"{name}.toml", "-o", stored / f"{name}.h5", "--resume", "--json")
-                self.assertEqual(json.loads(done.stdout)["trajectory_hash"], reached)
-                self.assertIn("is from consim 0.1.0 (ddd03a7", done.stderr)
-                # Synchronous gossip continues with the times that it began with, which a new run wouldn't have.
-                what = dict.fromkeys(("allreduce", "diloco"), "may round differently")
-                what |= dict.fromkeys(("ad_psgd", "swift", "gossip_learning"), "numerics version is 17")  # their bytes
-                what = what.get(name, "start it over for the corrected times")
-                self.assertIn(what, done.stderr)
-                with program.h5py.File(stored / f"{name}.h5") as file:
+                self.assertRegex(done.stderr, "is from consim 0.1.0 .*may compute different results: its numerics version")
+                self.assertNotIn("starts over", done.stderr)
+                if name in same_times:
+                    self.assertEqual(json.loads(done.stdout)["trajectory_hash"], reached)
+                with h5py.File(stored / f"{name}.h5") as file:
+                    self.assertEqual(file.attrs["status"], b"complete")
                     self.assertIn(b"from step", file.attrs["continued_by"])
+                    last = [file["steps"][column][-1] for column in ("train_loss", "consensus_distance")]
+                    numpy.testing.assert_array_equal(last, LAST_STEPS[archive][name])
+                    self.assertTrue((numpy.diff(file["steps/simulated_time"]) >= 0).all())
+
+    def test_each_ends_with_its_own_values(self):
+        self.resume_all("checkpoints-ddd03a7", {"allreduce", "diloco", "ad_psgd", "swift", "gossip_learning"})
 
     def test_events_without_kinds_are_migrated(self):
-        stored = program.unpack_released("checkpoints-6de78700", self.folder)
-        hashes = json.loads((stored / "hashes.json").read_text())
-        self.assertEqual(len(hashes), 10)
         # These have lossy collectives, which take longer since numerics version 13. The hashes are from that version.
         corrected = {"clients": "e254cd1ca9934e7a", "clients-flows": "56cdc23a9de63347"}
         corrected |= {"delayed-clients": "ce282c794bc316e6", "decoupled": "4b4cf0b957b5195d"}
         corrected |= {"quorum": "e266296715de5b6e"}  # from version 17 on, its 18th step also ends a round of 5
-        for name, reached in (hashes | corrected).items():
-            with self.subTest(name):
-                done = self.run_ok("run", stored / f"{name}.toml", "-o", stored / f"{name}.h5", "--resume", "--json")
-                self.assertIn("computes different results", done.stderr)  # the others gossip or count queued bytes
-                self.assertNotIn("starts over", done.stderr)
-                self.assertEqual(json.loads(done.stdout)["trajectory_hash"], reached)
+        self.resume_all("checkpoints-6de78700", {*corrected, "replies", "replies-flows"}, corrected)
 
 
 if __name__ == "__main__":

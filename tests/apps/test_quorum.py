@@ -20,7 +20,7 @@ class Quorum(program.ProgramTest):
         with h5py.File(output) as file:
             return {"seconds": file.attrs["simulated_seconds"], "hash": file.attrs["trajectory_hash"],
                     "steps": file["nodes/steps"][:], "compute": file["nodes/compute_seconds"][:],
-                    "x": file["node_models/x"][:, -1, :], "numerics": file.attrs["numerics_version"]}
+                    "x": file["node_models/x"][:, -1, :]}
 
     def paused_and_resumed(self, *run):
         """Returns the result of a run that was paused midway, after checking it against an uninterrupted one."""
@@ -74,13 +74,12 @@ class Quorum(program.ProgramTest):
             ring = "cluster.network.collective=ring"
             return self.result(algorithm + ",quorum=0.6", outage, ring, words=["--overwrite"])
 
-        for algorithm, numerics in (("kind='fedavg',period=2", 7), ("kind='diloco',period=2", 7),
-                                    ("kind='decoupled_diloco',period=2,fragments=2", 17)):
+        for algorithm in ("kind='fedavg',period=2", "kind='diloco',period=2",
+                          "kind='decoupled_diloco',period=2,fragments=2"):
             with self.subTest(algorithm):
                 during, after = offline_from("1 ms", algorithm), offline_from("22 ms", algorithm)
                 numpy.testing.assert_array_equal(during["x"], after["x"])
                 numpy.testing.assert_array_equal(during["steps"], after["steps"])
-                self.assertEqual(during["numerics"], numerics)
 
     def test_frequent_outages_with_churn_or_client_sampling(self):
         outages = "cluster.outages={kind='random',every='30 ms',duration='30 ms'}"
@@ -96,7 +95,6 @@ class Quorum(program.ProgramTest):
         plain = self.result("kind='allreduce'", equal, words=["--overwrite"])
         found = self.result("kind='allreduce',quorum=0.5,grace='10 s'", equal, words=["--overwrite"])
         self.assertEqual(found["seconds"], plain["seconds"])
-        self.assertEqual(found["numerics"], plain["numerics"])
 
     def test_steps_that_are_given_up_count_as_far_as_they_came(self):
         # Node 2 computes until it is away, and the others take four steps and averages.

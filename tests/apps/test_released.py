@@ -35,6 +35,11 @@ def reworded(recorded):
     return lines_of(re.sub(r"(?<=[ (])1 (round|epoch)s\b", r"1 \1", text))
 
 
+def without_times(lines):
+    """Drops the lines that depend on the clock. A resumed run's gossip continues on the current one."""
+    return [line for line in lines if not line.startswith(("simulated", "trajectory hash"))]
+
+
 class Released(program.ProgramTest):
     def setUp(self):
         super().setUp()
@@ -130,7 +135,10 @@ class Released(program.ProgramTest):
         folder = self.folders[-1]
         output = self.folder / "begun.h5"
         self.run_ok("run", folder / "controlled.toml", "-o", output, "--branch-from", folder / "kept.h5")
-        self.assertIn("The results are the same.", self.run_ok("diff", folder / "kept.h5", output).stdout)
+        with h5py.File(folder / "kept.h5") as kept, h5py.File(output) as begun:
+            for column in ("step", "train_loss", "consensus_distance", "bytes_sent"):
+                self.assertEqual(list(begun["steps"][column])[-1], list(kept["steps"][column])[-1], column)
+            self.assertEqual(list(begun["steps/train_loss"]), list(kept["steps/train_loss"]))
 
     def test_they_are_references_of_targets(self):
         free = self.folders[-1] / "tuned" / "dsgd,learning_rate=0.02,seed=1"
@@ -172,7 +180,9 @@ class PausedBy5e45d5a9(program.ProgramTest):
                 done = program.consim(*words.split(), cwd=self.stored)
                 self.assertEqual(done.returncode, 0, done.stderr)
                 self.assertNotIn("starts over", done.stderr)
-                self.assertEqual([line for line in reworded(recorded) if line not in lines_of(done.stdout)], [])
+                gossips = words.split()[1] in ("members.h5", "attackers.h5")
+                expected = without_times(reworded(recorded)) if gossips else reworded(recorded)
+                self.assertEqual([line for line in expected if line not in lines_of(done.stdout)], [])
 
     @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "without LibTorch")
     def test_paused_runs_of_a_model_end_like_the_uninterrupted_ones(self):
@@ -244,7 +254,7 @@ class PausedBy4e3e7dc3(PausedRuns, program.ProgramTest):
     REVISION, RESULTS = "4e3e7dc3", 12
 
     def test_paused_runs_end_with_the_values_that_the_release_reported(self):
-        self.assertEqual(set(self.recorded["regions.h5"]) - set(self.resume("regions.h5")), set())
+        self.assertEqual(set(without_times(self.recorded["regions.h5"])) - set(self.resume("regions.h5")), set())
 
     def test_paused_runs_that_end_within_a_round_pay_for_one_more_average(self):
         for name in ("server.h5", "pipelined.h5"):  # 120 steps with a period of 7

@@ -233,7 +233,9 @@ class Clocks(ChoiceTest):
                 file["phases/simulated_seconds"][:] *= 2
                 del file["phases/checksum"]
         stored = {path: path.read_bytes() for path in self.out.rglob("*.h5")}
-        answer = self.study({}, seeds=3)
+        refused = program.consim("study", *self.words({}), "-o", self.out, "--fractions", "1/2", "--seeds", 3)
+        self.assertRegex(refused.stderr, "outdated, since the numerics version has changed from 15.*--keep-outdated")
+        answer = self.study({}, "--keep-outdated", seeds=3)
         self.assertEqual({path: path.read_bytes() for path in stored}, stored)
         self.assertEqual(answer["table"], expected["table"])
         self.assertIn("timed again", " ".join(answer["caveats"]))

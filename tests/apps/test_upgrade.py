@@ -113,21 +113,10 @@ class Upgrade(program.ProgramTest):
             self.run_ok("run", scenario, "--set", f"seed={seed}", "-o", self.folder / f"{seed}.h5")
         files = [self.folder / "1.h5", self.folder / "2.h5"]
         self.assertEqual(self.run_ok("table", *files).stderr, "")
-        # One program's results are comparable, though a later version changed only some of its algorithms.
-        tracking = self.folder / "3.h5"
-        self.run_ok(
-            "run",
-            scenario,
-            "--set",
-            "algorithm.kind=momentum_tracking",
-            "--set",
-            "optimizer.momentum=0",
-            "-o",
-            tracking,
-        )
-        with h5py.File(tracking) as file:
-            self.assertGreater(file.attrs["numerics_version"], 2)
-        self.assertNotIn("different numerics versions", self.run_ok("table", files[1], tracking).stderr)
+        # Version 0.2.0 stored the last version that had changed a run, next to the version of its build.
+        with h5py.File(files[0], "r+") as file:
+            file.attrs.modify("numerics_version", 8)
+        self.assertEqual(self.run_ok("table", *files).stderr, "")
         with h5py.File(files[0], "r+") as file:
             file.attrs.modify("numerics_version", 1)
             del file.attrs["program_numerics"]

@@ -116,22 +116,11 @@ BOOST_AUTO_TEST_CASE(in_the_default_places_only_a_folder_with_the_sets_name_coun
   write_small_set();
   setenv("CONSIM_DATA", folder.path().c_str(), 1);
   BOOST_TEST(models::Mnist().place() != folder.path());
+  BOOST_TEST(FashionMnist().place() != folder.path());
   std::filesystem::create_directory(folder.file("mnist"));
   std::filesystem::rename(folder.file("train-images-idx3-ubyte"),
                           folder.file("mnist/train-images-idx3-ubyte"));
   BOOST_TEST(models::Mnist().place() == folder.file("mnist"));
-  setenv("CONSIM_DATA", kept.c_str(), 1);
-}
-
-BOOST_AUTO_TEST_CASE(fashion_mnist_may_be_in_the_default_folder_itself) {
-  const char* before = std::getenv("CONSIM_DATA");
-  const std::string kept = before == nullptr ? "" : before;
-  write_small_set();
-  setenv("CONSIM_DATA", folder.path().c_str(), 1);
-  BOOST_TEST(FashionMnist().place() == folder.path());
-  std::filesystem::create_directory(folder.file("fashion-mnist"));
-  std::filesystem::copy(folder.file("train-images-idx3-ubyte"), folder.file("fashion-mnist"));
-  BOOST_TEST(FashionMnist().place() == folder.file("fashion-mnist"));
   setenv("CONSIM_DATA", kept.c_str(), 1);
 }
 

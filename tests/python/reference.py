@@ -81,7 +81,17 @@ def simulate(case, setup, **options):
         warnings.simplefilter("always")
         arguments = {"model": case.model, "loss": case.loss, "train": data, "test": data, "progress": False}
         result = consim.run(setup.scenario, **{**arguments, **options})
-    result.notes = [str(one.message) for one in caught if issubclass(one.category, UserWarning)]
+    return with_notes(result, [str(one.message) for one in caught if issubclass(one.category, UserWarning)])
+
+
+class _Noted(consim.Result):
+    notes = None
+
+
+def with_notes(result, notes):
+    """Replaces the notes in the result's file by the warnings that its run has issued."""
+    result.__class__ = _Noted
+    result.notes = notes
     return result
 
 

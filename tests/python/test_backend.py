@@ -16,6 +16,7 @@ from unittest import mock
 import h5py
 import idioms
 import numpy
+import reference
 import test_observed_nodes
 import test_rule_values
 import torch
@@ -75,7 +76,7 @@ def run(keys=(), names=(), **options):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         result = consim.run(SCENARIO, set=dict(keys), **task)
-    result.notes = " ".join(str(one.message) for one in caught)
+    reference.with_notes(result, " ".join(str(one.message) for one in caught))
     with h5py.File(result.path) as file:
         groups = (file[name] for name in ("steps", "evaluations", "layers", "node_evaluations"))
         result.arrays = {one.name: one[()] for group in groups for one in group.values() if one.dtype.kind == "f"}

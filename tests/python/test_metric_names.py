@@ -79,8 +79,11 @@ class Logged(unittest.TestCase):
         with self.assertRaisesRegex(consim.InputError, "val/loss"):
             consim.table(self.path, "val/lost")
 
-    def test_underscored_names_still_work(self):
-        self.assertEqual(list(self.result.evaluations.iloc[-1][["val_loss", "val_loss_max", "test_loss"]]), [3, 4, 24])
+    def test_a_metric_is_found_in_files_with_either_spelling(self):
+        self.assertEqual(list(self.result.evaluations.iloc[-1][["val/loss", "val/loss_max", "test_loss"]]), [3, 4, 24])
+        self.assertNotIn("val_loss", self.result.evaluations)
+        axes = consim.open_result(self.other).plot("val/loss", ax=Figure().subplots())
+        self.assertEqual(list(axes.lines[0].get_ydata()), [1, 2, 3])
         spellings = ["val/loss", "val_loss", "logged[val_loss]", "test[val_loss]", "test_val_loss"]
         for paths in ([self.path], [self.other], [self.path, self.other]):
             self.assertTrue((consim.table(paths, *spellings)[spellings] == 3).all(axis=None))

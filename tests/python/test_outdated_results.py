@@ -1,4 +1,4 @@
-"""A sweep refuses results that a later version has corrected. The oracle is the list of numerics versions."""
+"""A sweep refuses the results of another numerics version, unless it is told to keep or to repeat them."""
 
 import os
 import pathlib
@@ -10,7 +10,6 @@ import h5py
 
 import consim
 
-# Version 16 has corrected the times of synchronous gossip, and none has changed the all-reduce with these keys.
 SCENARIO = {
     "topology": {"family": "ring", "nodes": 4},
     "workload": {"dataset": "quadratic"},
@@ -24,8 +23,8 @@ def contents():
     return {path.stem: path.read_bytes() for path in pathlib.Path("out").glob("*.h5")}
 
 
-def make_old(version):
-    for path in pathlib.Path("out").glob("*.h5"):
+def make_old(version, names="*.h5"):
+    for path in pathlib.Path("out").glob(names):
         with h5py.File(path, "r+") as file:
             file.attrs.modify("program_numerics", version)
     return contents()
@@ -38,18 +37,20 @@ class OutdatedResults(unittest.TestCase):
         self.addCleanup(os.chdir, os.getcwd())
         os.chdir(folder.name)
 
-    def test_only_the_corrected_kind_of_run_is_refused_kept_or_repeated(self):
+    def test_only_the_run_of_another_version_is_refused_kept_or_repeated(self):
         consim.sweep(SCENARIO, arms=ARMS, output_dir="out")
-        old = make_old(15)
-        with self.assertRaisesRegex(consim.InputError, "gossip.h5 is outdated.*overwrite=True.*keep_outdated=True"):
-            consim.sweep(SCENARIO, arms=ARMS, output_dir="out")
+        for version in (99, 15):
+            old = make_old(version, "gossip.h5")
+            advice = f"gossip.h5 is outdated.* from {version} to .*overwrite=True.*keep_outdated=True"
+            with self.assertRaisesRegex(consim.InputError, advice):
+                consim.sweep(SCENARIO, arms=ARMS, output_dir="out")
         consim.sweep(SCENARIO, arms=ARMS, output_dir="out", keep_outdated=True)
         self.assertEqual(contents(), old)
         consim.sweep(SCENARIO, arms=ARMS, output_dir="out", overwrite=True)
         self.assertEqual([name for name, now in contents().items() if now != old[name]], ["gossip"])
         self.assertEqual(consim.sweep(SCENARIO, arms=ARMS, output_dir="out").failures, {})
 
-    def test_the_command_does_not_resume_a_corrected_run_either(self):
+    def test_the_command_does_not_resume_an_outdated_run_either(self):
         def run(*words):
             return subprocess.run([os.environ["CONSIM_PROGRAM"], *words], capture_output=True, text=True)
 

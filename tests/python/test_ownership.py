@@ -12,8 +12,6 @@ from torch import nn
 import consim
 
 torch.manual_seed(0)
-# With these keys, only the ownership of state can raise a run's numerics version to 14 or more.
-UNCORRECTED = {"cluster.network.collective": "ring", "run.evaluate_local_models": "never"}
 
 
 class Net(nn.Module):
@@ -72,11 +70,9 @@ class Ownership(unittest.TestCase):
         for start, owner, averages in itertools.product((0, 2), ("client", "node"), (False, True)):
             with self.subTest(start=start, owner=owner, averages=averages):
                 model = Net(start)
-                result = run({**keys_for(owner, averages), **UNCORRECTED}, model=model, step=step)
+                result = run(keys_for(owner, averages), model=model, step=step)
                 assert_state(result.state_dict(), loop(model, batches, owner, averages))
                 self.assertNotIn("attributes", "\n".join(result.notes))
-                version = result.attributes["numerics_version"]
-                self.assertEqual((version == 17, version >= 14), (averages, averages or owner == "client"))
 
     def test_undeclared_attributes_follow_their_client(self):
         batches = batches_of()

@@ -183,6 +183,14 @@ class Results(unittest.TestCase):
             with self.assertWarnsRegex(UserWarning, r"1 of 2 rows are from incomplete runs: a \(killed\)"):
                 self.assertEqual(list(consim.table([path, self.result.path]).status), ["killed", "complete"])
 
+    def test_a_file_without_the_dataset_of_notes_has_those_of_its_script(self):
+        with tempfile.TemporaryDirectory() as folder:
+            old = shutil.copy(self.result.path, folder)
+            with h5py.File(old, "r+") as file:
+                del file["notes"]
+                file.attrs["script_notes"] = numpy.bytes_("first\nsecond")
+            self.assertEqual(consim.open_result(old).notes, ["first", "second"])
+
     def test_mixed_numerics_versions_are_reported_as_by_the_command(self):
         with tempfile.TemporaryDirectory() as folder:
             old = shutil.copy(self.result.path, folder)

@@ -89,8 +89,7 @@ def run(model, step, train, setup=SETUP, **options):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         result = consim.run(setup.scenario, model=model, step=step, train=train, **options)
-    result.notes = [str(one.message) for one in caught if issubclass(one.category, UserWarning)]
-    return result
+    return reference.with_notes(result, [str(one.message) for one in caught if issubclass(one.category, UserWarning)])
 
 
 def hash_of(*arguments, **options):

@@ -10,7 +10,6 @@
 #include <ranges>
 
 #include "models/network.h"
-#include "run/resume/numerics.h"
 #include "tests/run/interruptions.h"
 #include "tests/scenarios/loading.h"
 
@@ -97,51 +96,6 @@ workload = { dataset = "text", file = "long.txt", model = "gpt" }
   BOOST_TEST(evaluated(parse_scenario(text, kOrigin, {"run.test_samples_evaluated=20000"})) ==
              20'000);
   BOOST_TEST(evaluated(pictures({})) > 1'000'000'000);
-}
-
-// Ten samples of two tokens for each that is evaluated.
-BOOST_AUTO_TEST_CASE(only_results_of_long_texts_have_version_4_of_the_calculations) {
-  const base::TemporaryFolder folder;
-  const auto version_with = [&](std::size_t bytes, const Overrides& overrides) {
-    const std::string file = folder.write("text.txt", std::string(bytes, 'x')).string();
-    const std::string text = R"(
-topology = { family = "ring", nodes = 4 }
-cluster.step_time = "1 ms"
-cluster.network.collective = "ring"
-algorithm.kind = "allreduce"
-[workload]
-dataset = "text"
-context = 2
-model = { name = "gpt", width = 8, layers = 1 }
-file = ")";
-    const Scenario scenario = parse_scenario(text + file + "\"\n", kOrigin, overrides);
-    return calculations(scenario, assemble(scenario), 16);  // version 17 draws their subsets
-  };
-  BOOST_TEST(version_with(199'900, {}) < 4);
-  BOOST_TEST(version_with(200'100, {}) == 4);
-  BOOST_TEST(version_with(210'000, {"run.test_samples_evaluated=10000"}) < 4);
-}
-
-// The text names the program's version, and that of the library that computes gradients.
-BOOST_AUTO_TEST_CASE(programs_that_made_the_same_of_pictures_have_equal_texts) {
-  const auto version = [](const Scenario& one) { return calculations(one, assemble(one)); };
-  Overrides keys = {"run.evaluate_local_models=never"};
-  BOOST_TEST(version(pictures({})) == 17);    // local models may see a subset of the test set
-  BOOST_TEST(version(pictures(keys)) == 17);  // it gossips with NCCL
-  keys.insert(keys.end(), {"algorithm={kind='allreduce',average='parameters'}",
-                           "cluster.network.collective=ring"});
-  BOOST_TEST(version(pictures(keys)) == 10);
-  keys.emplace_back("cluster.step_time=1 ms");
-  const Scenario scenario = pictures(keys);
-  const Assembly parts = assemble(scenario);
-  const std::string now = numerics(parts);
-  std::string before = now;
-  const std::string newest = fmt::format("calculations {}", base::kNumericsVersion);
-  int times = 0;
-  for (auto at = before.find(newest); at != std::string::npos; at = before.find(newest), ++times)
-    before.replace(at, newest.size(), "calculations 3");
-  BOOST_TEST(times == 2);
-  BOOST_TEST(as_used(before, scenario, parts) == as_used(now, scenario, parts));
 }
 
 BOOST_AUTO_TEST_CASE(the_pictures_of_one_batch_give_a_timing_only_run_the_times_of_all) {

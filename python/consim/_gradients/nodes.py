@@ -205,7 +205,7 @@ class Nodes:
     def __init__(self, replicas: Replicas, hosts: Hosts, seed: int) -> None:
         self._replicas, self._hosts, self._seed = replicas, hosts, seed
         self._places: dict[int, int] = {}  # the node that has each owner's optimizer
-        self._waiting: dict[int, bytes] = {}  # optimizers of a checkpoint before version 13
+        self._waiting: dict[int, bytes] = {}  # loaded optimizers in the format of optimizer_state.py
 
     def start(self, nodes: int) -> None:
         self._places, self._waiting = {}, {}

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import collections
 import re
-from collections.abc import Collection, Container, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from consim import _engine
@@ -30,7 +30,7 @@ def check_text(name: Any, source: str) -> None:
 
 
 def underscored(name: str) -> str:
-    """Returns the name under which earlier versions stored a logged value: `val_loss` for "val/loss"."""
+    """Returns a logged name in the spelling of the built-in columns: `test_loss` for "test/loss"."""
     return re.sub(r"[/. -]", "_", name)
 
 
@@ -46,10 +46,11 @@ def is_built_in(name: str) -> bool:
     return name in _TOTALS or any(name in _engine.columns[table] for table in tables)
 
 
-def column_of(name: str, known: Container[str]) -> str:
+def column_of(name: str, known: Iterable[str]) -> str:
     """Returns the column of the evaluations that a metric's own name refers to, or else the name."""
-    spellings = [name] if is_built_in(name) else [name, f"test_{name}", underscored(name)]
-    return next((one for one in spellings if one in known and not is_built_in(one)), name)
+    own = [] if is_built_in(name) else [one for one in known if not is_built_in(one)]
+    found = _engine.find_metric(own, f"test_{name}" if name not in own and f"test_{name}" in own else name)
+    return name if found is None else own[found]
 
 
 def check(name: Any) -> None:
@@ -63,7 +64,7 @@ def check(name: Any) -> None:
 
 def columns(names: Sequence[str], values: Mapping[str, Any], forms: Mapping[str, str] = COLUMNS) -> dict[str, Any]:
     """Gives each metric its own columns. `values[column][k]` belongs to the k-th metric."""
-    forms = {key: form for key, form in forms.items() if key in values}  # earlier versions stored fewer
+    forms = {key: form for key, form in forms.items() if key in values}  # some columns are optional
     found = {form.format(name): values[key][k] for k, name in enumerate(names) for key, form in forms.items()}
     return {**found, **{forms["test"].format(name): values["test"][k] for k, name in enumerate(names)}}
 

@@ -15,7 +15,7 @@ class Findings:
 
     in_row: dict[str, Form | None] = dataclasses.field(default_factory=dict)  # besides the float32 buffers
     is_layout_stored: bool = False  # `in_row` comes from the run that this one continues
-    keeps_narrow_buffers: bool = False  # it began before numerics 16, when only wide buffers moved with attributes
+    keeps_narrow_buffers: bool = False  # the resumed run moves only wide buffers with attributes
     ignored: set[str] = dataclasses.field(default_factory=set)  # batch norm's counters in a built-in model
     needs_original: bool = False  # a deep copy wouldn't behave like the caller's model
     shares_frozen: bool = True

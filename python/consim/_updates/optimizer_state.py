@@ -1,4 +1,4 @@
-"""Saves the state of optimizers that _state/archive.py can't. Checkpoints before version 13 have this format too.
+"""Saves the state of optimizers that _state/archive.py can't.
 
 `Optimizer.state_dict` omits custom attributes, and `load_state_dict` casts tensors to the parameters' type. So this
 pickles all attributes. Parameters, modules and functions are saved as references to those of a new optimizer. Loading

@@ -413,6 +413,8 @@ class Learner {
   virtual StepWork work() const = 0;
   /// Returns a hash of the data and of the files that the learner was built from.
   virtual std::uint64_t fingerprint() const { return 0; }
+  /// Adds batch norm's counters to a built-in model's buffers. Call it before allocating rows.
+  virtual void keep_counters() {}
   virtual Library library() const { return {}; }
   /// Returns the device on which the workers compute: "cpu", or a GPU such as "cuda:0".
   virtual std::string device() const { return "cpu"; }

@@ -42,7 +42,7 @@ struct PrivateColumns {
   bool has_attributes = false;
   /// The columns of buffers that are never sent: the private ones, and those that a node owns.
   std::vector<ColumnRange> unsent_buffers = buffers;
-  /// The private columns of buffers in checkpoints before format 15.
+  /// The private columns of buffers by name and type alone, which ClientModels::load converts.
   std::vector<ColumnRange> former_buffers = buffers;
 
   bool any() const { return !parameters.empty() || !buffers.empty() || has_attributes; }

@@ -193,15 +193,22 @@ BOOST_AUTO_TEST_CASE(attributes_that_were_added_may_be_absent) {
   };
   const RootAttributes whole = without({});
   RootAttributes expected = whole;
-  expected.numerics_version = expected.program_numerics = 2;
+  expected.numerics_version = 2;
   BOOST_TEST((without({"numerics_version", "program_numerics", "continued_by"}) == expected));
   // Programs that stored no device computed otherwise.
-  expected.numerics_version = expected.program_numerics = 1;
+  expected.numerics_version = 1;
   expected.device = "";
   BOOST_TEST(
       (without({"numerics_version", "program_numerics", "continued_by", "device"}) == expected));
-  expected.numerics_version = expected.program_numerics = whole.numerics_version;
+  expected.numerics_version = whole.numerics_version;
   BOOST_TEST((without({"device", "unreached_step", "unreached_target"}) == expected));
+}
+
+BOOST_AUTO_TEST_CASE(a_metric_is_found_in_its_stored_spelling_unless_that_is_ambiguous) {
+  BOOST_TEST(find_metric({"acc", "val_loss"}, "val/loss").value() == 1U);
+  BOOST_TEST(find_metric({"val_loss", "val/loss"}, "val/loss").value() == 1U);
+  BOOST_TEST(!find_metric({"val/loss", "val.loss"}, "val_loss").has_value());
+  BOOST_TEST(!find_metric({"val.loss"}, "val/loss").has_value());
 }
 
 BOOST_AUTO_TEST_CASE(a_second_dimension_has_the_extent_of_its_scale) {
