@@ -248,7 +248,7 @@ class Training(unittest.TestCase):
                 dist.barrier()
                 consim.log(**{} if rank else {"round/number": number})
 
-        rows = launch(body, nodes=2).evaluations[["step", "round_number"]]
+        rows = launch(body, nodes=2).evaluations[["step", "round/number"]]
         self.assertEqual(rows.values.tolist(), [[2, 0], [2, 1], [3, 2]])
 
     def test_offloading_copies_and_batch_norm_synchronizes(self):
