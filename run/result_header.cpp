@@ -174,7 +174,7 @@ record::ResultHeader basic_header(const Scenario& scenario) {
   header.attributes.host = host_name();
   header.attributes.input_files = input_fingerprints(scenario);
   header.attributes.seed = scenario.seed;
-  header.scenario = to_toml_as_spelled(without_secrets(scenario));
+  header.scenario = to_toml(without_secrets(scenario));
   header.parts.trace = scenario.output.trace;
   header.phases = 1;
   header.nodes = nodes(scenario.topology);

@@ -145,8 +145,7 @@ Found descend(const Value& value, std::string_view key) {
   if (const Table* table = value.get<Table>()) {
     const Entry* entry = table->find(key);
     for (const Entry& other : table->entries)
-      if (entry == nullptr && std::ranges::find(other.former, key) != other.former.end())
-        entry = &other;
+      if (entry == nullptr && !key.empty() && other.alias == key) entry = &other;
     return entry == nullptr ? Found{nullptr, value.place}
                             : Found{&entry->value, entry->value.place};
   }

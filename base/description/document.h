@@ -67,9 +67,9 @@ struct Value {
 struct Entry {
   std::string key;
   Value value;
-  Place place;                           ///< location of the key
-  bool incidental = false;               ///< ignored when scenarios are compared
-  std::vector<std::string> former = {};  ///< former names, which find_value also accepts
+  Place place;              ///< location of the key
+  bool incidental = false;  ///< ignored when scenarios are compared
+  std::string alias = {};   ///< alternative name, which find_value also accepts
 };
 
 /// Formats a value for an error message: `"ring"`, `0.5`, `a list of 3`.

@@ -29,11 +29,6 @@ std::string allowed_keys(const std::vector<std::string>& names, const Tag& tag,
          (more ? ", …" : "");
 }
 
-const FormerName* former_name(const Key& key, std::string_view name) {
-  const auto found = std::ranges::find(key.former, name, &FormerName::name);
-  return found == key.former.end() || found->is_path() ? nullptr : &*found;
-}
-
 // Returns the entries under any of a key's names, by location. Later ones override earlier ones.
 std::vector<const Entry*> entries_of(const Table& table, const Key& key) {
   std::vector<const Entry*> found;
@@ -43,21 +38,10 @@ std::vector<const Entry*> entries_of(const Table& table, const Key& key) {
   return found;
 }
 
-// Explains how an alias or a former name relates to the key's name.
-std::string explain_name(const Key& key, const std::string& name) {
-  const char* is = former_name(key, name) != nullptr ? "the former name of" : "another name for";
-  return '"' + name + "\" is " + is + " \"" + key.name + '"';
-}
-
 bool read_field(const Field& field, const Value& table, const At& at, void* whole) {
   const At here = at.child(field.key.name);
   const Entry* entry = find_entry(*table.get<Table>(), field.key, here);
-  if (entry != nullptr) {
-    if (const FormerName* former = former_name(field.key, entry->key); former && !former->silent)
-      at.reading.report.note_name(entry->place, at.child(entry->key).key, here.key,
-                                  former->remark_text());
-    return field.read(entry->value, here, whole);
-  }
+  if (entry != nullptr) return field.read(entry->value, here, whole);
   if (!field.key.required) return true;
   here.problem(table.place, {.what = "missing", .allowed = "expected " + field.allowed});
   return false;
@@ -66,8 +50,7 @@ bool read_field(const Field& field, const Value& table, const At& at, void* whol
 }  // namespace
 
 bool is_called(const Key& key, std::string_view name) {
-  return name == key.name || (!key.alias.empty() && name == key.alias) ||
-         former_name(key, name) != nullptr;
+  return name == key.name || (!key.alias.empty() && name == key.alias);
 }
 
 const Entry* find_entry(const Table& table, const Key& key, const At& at) {
@@ -79,7 +62,7 @@ const Entry* find_entry(const Table& table, const Key& key, const At& at) {
   if (other->place.source == last->place.source)
     at.problem(last->place,
                {.what = "given twice",
-                .allowed = explain_name(key, last->key == key.name ? other->key : last->key)});
+                .allowed = '"' + key.alias + "\" is another name for \"" + key.name + '"'});
   return last;
 }
 
@@ -136,10 +119,7 @@ KeySchema key_schema(const Key& key, Table values, const Value& value) {
                      (table == nullptr || !table->section);
   values.set("description", {key.doc, {}});
   if (shown) values.set("default", value);
-  KeySchema schema{key.name, key.alias, key.required, std::move(values)};
-  for (const FormerName& former : key.former)
-    if (!former.is_path()) schema.former.push_back(former.name);
-  return schema;
+  return {key.name, key.alias, key.required, std::move(values)};
 }
 
 FieldList::FieldList() = default;
@@ -184,9 +164,7 @@ void FieldList::write(const void* whole, Table& table) const {
   for (const Field& field : fields_) {
     table.set(field.key.name, field.write(whole));
     table.entries.back().incidental = field.key.incidental;
-    for (const FormerName& former : field.key.former)
-      table.entries.back().former.push_back(former.name);
-    if (!field.key.alias.empty()) table.entries.back().former.push_back(field.key.alias);
+    table.entries.back().alias = field.key.alias;
   }
 }
 
@@ -194,8 +172,7 @@ std::vector<KeyDoc> FieldList::docs(const void* defaults) const {
   std::vector<KeyDoc> docs;
   for (const Field& field : fields_)
     docs.push_back({field.key.name, field.allowed, default_text(field.key, field.write(defaults)),
-                    field.key.doc, "", field.inner, field.section, field.repeated,
-                    field.key.former});
+                    field.key.doc, "", field.inner, field.section, field.repeated});
   return docs;
 }
 

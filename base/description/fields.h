@@ -32,11 +32,9 @@ struct Key {
   std::string alias = {};         ///< alternative name
   std::string default_text = {};  ///< documents a default other than the member's value
   bool incidental = false;        ///< ignored when scenarios are compared
-  /// Former names. They are accepted with a note that gives the current name, and never written.
-  std::vector<FormerName> former = {};
 };
 
-/// Returns whether `name` is the key's name, its alias, or a former name in the same table.
+/// Returns whether `name` is the key's name or its alias.
 bool is_called(const Key& key, std::string_view name);
 
 /// Type-erased accessor: maps a pointer to an object to a pointer to one of its members.

@@ -53,20 +53,6 @@ struct At {
                   const std::string& suggestion = {}) const;
 };
 
-/// The name of a key in an earlier version: either a name in the same table, or a dotted path from
-/// the root, in which `*` matches any index ("phase.*.algorithm.collective").
-struct FormerName {
-  std::string name;
-  std::string remark = {};  ///< other changes, shown to users of the former name
-  bool silent = false;      ///< only the spelling has changed, so its use gets no note
-
-  bool is_path() const { return name.find('.') != std::string::npos; }
-  std::string remark_text() const { return remark.empty() ? "" : "; " + remark; }
-};
-
-/// Declares a former spelling of a key in the same table (base/description/spellings.h).
-inline FormerName spelled(std::string name) { return {.name = std::move(name), .silent = true}; }
-
 /// Documentation of a key, for the scenario reference.
 struct KeyDoc {
   std::string name;
@@ -77,9 +63,6 @@ struct KeyDoc {
   std::vector<KeyDoc> inner;  ///< nested keys, if the value is a table
   bool section = false;       ///< a table with its own [header]
   bool repeated = false;      ///< an array of tables, [[header]]
-  std::vector<FormerName> former = {};
-  /// For the tag of a tagged table: pairs of a value's former and current spelling.
-  std::vector<std::pair<std::string, std::string>> former_values = {};
 };
 
 template <class V>

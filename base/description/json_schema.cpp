@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/check.h"
 #include "base/description/document.h"
 
 namespace consim::description {
@@ -22,20 +21,16 @@ Table any_of(const std::vector<Table>& schemas) {
 }
 
 Table requires_one_of(const KeySchema& key) {
-  std::vector<std::string> names = key.former;
-  if (!key.alias.empty()) names.insert(names.begin(), key.alias);
-  names.insert(names.begin(), key.name);
-  std::vector<Table> schemas;
-  for (const std::string& name : names) schemas.push_back(keywords({{"required", texts({name})}}));
-  return any_of(schemas);
+  return any_of(
+      {keywords({{"required", texts({key.name})}}), keywords({{"required", texts({key.alias})}})});
 }
 
-// Adds the required keys. A key with several names needs its own condition.
+// Adds the required keys. A key with an alias needs its own condition.
 void add_required(Table& table, const std::vector<KeySchema>& keys) {
   Array names, conditions;
   for (const KeySchema& key : keys) {
     if (!key.required) continue;
-    if (key.alias.empty() && key.former.empty())
+    if (key.alias.empty())
       names.push_back({key.name, {}});
     else
       conditions.push_back({requires_one_of(key), {}});
@@ -47,9 +42,6 @@ void add_required(Table& table, const std::vector<KeySchema>& keys) {
 void add_property(Table& properties, const KeySchema& key, const Value& values) {
   properties.set(key.name, values);
   if (!key.alias.empty()) properties.set(key.alias, values);
-  const Table* schema = values.get<Table>();
-  for (const std::string& name : key.former)
-    properties.set(name, schema ? Value{former_schema(*schema, key.name), {}} : values);
 }
 
 // Returns the distinct schemas of a key across all options that have it.
@@ -97,12 +89,6 @@ Table consequence(const KeySchema& tag, const OptionSchema& option,
   return table;
 }
 
-Table& inside(Table& schema, const std::string& key) {
-  Entry* entry = schema.find(key);
-  CONSIM_ASSERT(entry != nullptr && entry->value.get<Table>() != nullptr, key);
-  return *entry->value.get<Table>();
-}
-
 }  // namespace
 
 Table keywords(std::initializer_list<std::pair<const char*, Value::Data>> entries) {
@@ -126,12 +112,6 @@ Table list_schema(const Table& element, std::size_t least) {
 }
 
 Table either_schema(const Table& first, const Table& second) { return any_of({first, second}); }
-
-Table former_schema(Table schema, const std::string& now) {
-  schema.set("description", {"is now called " + now, {}});
-  schema.set("deprecated", {true, {}});
-  return schema;
-}
 
 Table table_schema(const std::vector<KeySchema>& keys) {
   Table properties;
@@ -162,23 +142,6 @@ Table tagged_schema(const KeySchema& tag, const std::string& default_tag,
   if (default_tag.empty()) table.set("required", {texts({tag.name}), {}});
   for (Entry& entry : chain.entries) table.set(entry.key, std::move(entry.value));
   return table;
-}
-
-void allow_former_path(Table& schema, std::string_view path, const std::string& now) {
-  const std::size_t dot = path.find('.');
-  const std::string part(path.substr(0, dot));
-  if (dot != std::string_view::npos) {
-    Table& inner =
-        part == "*" ? inside(schema, "items") : inside(inside(schema, "properties"), part);
-    return allow_former_path(inner, path.substr(dot + 1), now);
-  }
-  inside(schema, "properties").set(part, {former_schema({}, now), {}});
-  // A tagged table also lists the allowed keys of each tag value in its if/then/else chain.
-  for (Table* link = &schema; link != nullptr && link->find("then") != nullptr;) {
-    inside(inside(*link, "then"), "properties").set(part, {true, {}});
-    Entry* next = link->find("else");
-    link = next == nullptr ? nullptr : next->value.get<Table>();
-  }
 }
 
 }  // namespace consim::description

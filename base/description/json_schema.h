@@ -12,7 +12,6 @@
 #include <functional>
 #include <initializer_list>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -32,8 +31,6 @@ Table names_schema(const std::vector<std::string>& names);
 Table list_schema(const Table& element, std::size_t least);
 /// Returns a schema that accepts anything that `first` or `second` accepts.
 Table either_schema(const Table& first, const Table& second);
-/// Marks a schema as deprecated and renamed to `now`, so that editors don't suggest it.
-Table former_schema(Table schema, const std::string& now);
 
 /// A key of a table.
 struct KeySchema {
@@ -41,7 +38,6 @@ struct KeySchema {
   std::string alias = {};  ///< alternative name
   bool required = false;
   Table values = {};
-  std::vector<std::string> former = {};  ///< names in earlier versions
 };
 Table table_schema(const std::vector<KeySchema>& keys);
 
@@ -55,9 +51,5 @@ struct OptionSchema {
 /// `default_tag` isn't empty.
 Table tagged_schema(const KeySchema& tag, const std::string& default_tag,
                     const std::vector<OptionSchema>& options);
-
-/// Makes the schema accept a key at its former path (Key::former). `now` is its current path.
-/// Requires that the schema contains the tables along `path`.
-void allow_former_path(Table& schema, std::string_view path, const std::string& now);
 
 }  // namespace consim::description

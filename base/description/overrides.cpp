@@ -2,9 +2,7 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <charconv>
-#include <map>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -85,12 +83,12 @@ Entry& entry(Table& table, const std::string& part, const Place& place) {
 
 }  // namespace
 
-std::vector<std::string> parts_of(const std::string& key) {
+std::vector<std::string> parts_of(const std::string& key, char separator) {
   std::vector<std::string> parts;
   std::size_t begin = 0;
-  for (std::size_t dot = key.find('.'); dot != std::string::npos; dot = key.find('.', begin)) {
-    parts.push_back(key.substr(begin, dot - begin));
-    begin = dot + 1;
+  for (auto end = key.find(separator); end != std::string::npos; end = key.find(separator, begin)) {
+    parts.push_back(key.substr(begin, end - begin));
+    begin = end + 1;
   }
   parts.push_back(key.substr(begin));
   return parts;
@@ -139,94 +137,6 @@ std::vector<Change> read_overrides(const std::vector<std::string>& overrides, in
 void apply_overrides(Value& root, const std::vector<std::string>& overrides, Report& report) {
   for (const Change& change : read_overrides(overrides, 1, report))
     apply_change(root, change, report);
-}
-
-namespace {
-
-void collect(const std::vector<KeyDoc>& docs, const std::string& prefix,
-             std::vector<MovedKey>& moved) {
-  for (const KeyDoc& doc : docs) {
-    for (const FormerName& former : doc.former)
-      if (former.is_path()) moved.push_back({former, prefix + doc.name});
-    collect(doc.inner, prefix + doc.name + ".", moved);
-  }
-}
-
-/// A value that has been taken out of the document.
-struct Taken {
-  std::string path;
-  Entry entry;
-};
-
-// Removes the entries that match `path` from the document and appends them to `taken`.
-void take(Value& value, std::string_view path, const std::string& walked,
-          std::vector<Taken>& taken) {
-  const std::size_t dot = path.find('.');
-  const std::string_view part = path.substr(0, dot), rest = path.substr(std::min(dot, path.size()));
-  if (Array* array = value.get<Array>(); array != nullptr && part == "*") {
-    for (std::size_t i = 0; i < array->size(); ++i)
-      take((*array)[i], rest.substr(1), fmt::format("{}{}.", walked, i), taken);
-    return;
-  }
-  Table* table = value.get<Table>();
-  Entry* entry = table == nullptr ? nullptr : table->find(part);
-  if (entry == nullptr) return;
-  const std::string here = walked + entry->key;
-  if (!rest.empty()) return take(entry->value, rest.substr(1), here + ".", taken);
-  taken.push_back({here, std::move(*entry)});
-  table->entries.erase(table->entries.begin() + (entry - table->entries.data()));
-}
-
-/// The current path of a key, and the path under which the document sets it.
-struct Target {
-  std::string now;
-  std::string given_as;
-};
-
-void put(Value& root, const Taken& taken, Target& target, Report& report) {
-  const Place& place = taken.entry.place;
-  const Value* there = find_value(root, target.now);
-  if (there == nullptr || there->place.source < place.source) {
-    apply_change(root, {target.now, place, taken.entry.value}, report);
-    target.given_as = taken.path;
-  } else if (there->place.source == place.source) {
-    const bool both = target.given_as == target.now;
-    if (!both && print_value(*there) == print_value(taken.entry.value)) return;
-    report.add(place, {.key = taken.path,
-                       .what = both ? "given twice" : "conflicts with " + target.given_as,
-                       .allowed = "it is the former name of " + target.now});
-  }
-}
-
-}  // namespace
-
-std::vector<MovedKey> moved_keys(const std::vector<KeyDoc>& docs) {
-  std::vector<MovedKey> moved;
-  collect(docs, "", moved);
-  return moved;
-}
-
-void move_keys(Value& root, const std::vector<MovedKey>& moved, Report& report) {
-  std::map<std::string, Target> targets;
-  for (const auto& [former, now] : moved) {
-    std::vector<Taken> all;
-    take(root, former.name, "", all);
-    Target& target = targets.try_emplace(now, Target{now, now}).first->second;
-    for (const Taken& taken : all) {
-      report.note_name(taken.entry.place, taken.path, now, former.remark_text());
-      put(root, taken, target, report);
-    }
-  }
-}
-
-std::string current_path(const std::string& path, const std::vector<MovedKey>& moved) {
-  const std::vector<std::string> parts = parts_of(path);
-  for (const auto& [former, now] : moved)
-    if (std::ranges::equal(parts, parts_of(former.name), [](const auto& part, const auto& pattern) {
-          return pattern == "*" || part == pattern;
-        }))
-      return now;
-  return path;
 }
 
 }  // namespace consim::description

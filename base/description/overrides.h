@@ -17,8 +17,8 @@ struct Change {
   Value value;
 };
 
-/// Splits a dotted key into its components, keeping empty ones.
-std::vector<std::string> parts_of(const std::string& key);
+/// Splits a key into its components, keeping empty ones.
+std::vector<std::string> parts_of(const std::string& key, char separator = '.');
 
 /// Sets the key to the value, creating intermediate tables. The key must have no empty components.
 void apply_change(Value& root, const Change& change, Report& report);
@@ -28,27 +28,5 @@ std::vector<Change> read_overrides(const std::vector<std::string>& overrides, in
                                    Report& report);
 /// Parses and applies `key=value` strings. They are sources 1, 2, … of `report`.
 void apply_overrides(Value& root, const std::vector<std::string>& overrides, Report& report);
-
-// Keys that were in a different table in earlier versions, that is, with a path in Key::former.
-// They are moved to their current paths before a document is read, so readers need not handle them.
-//
-//   const std::vector<MovedKey> moved = moved_keys(scenario_format().inner);
-//   current_path("algorithm.collective", moved);     // "cluster.network.collective"
-//   move_keys(root, moved, report);
-
-struct MovedKey {
-  FormerName former;
-  std::string now;  ///< current path
-};
-
-std::vector<MovedKey> moved_keys(const std::vector<KeyDoc>& docs);
-
-/// Moves keys from their former paths to their current ones, with a note for each. An override
-/// takes precedence over the file under either name. Reports a problem if one source uses both
-/// names, or gives different values at several former paths of the same key.
-void move_keys(Value& root, const std::vector<MovedKey>& moved, Report& report);
-
-/// Returns the current path of a moved key, or `path` itself if the key hasn't moved.
-std::string current_path(const std::string& path, const std::vector<MovedKey>& moved);
 
 }  // namespace consim::description

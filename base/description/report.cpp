@@ -1,7 +1,5 @@
 #include "base/description/report.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <numeric>
 
@@ -12,8 +10,6 @@ void Report::add(const Place& place, base::Problem problem) {
   problem.line = place.line;
   problem.column = place.column;
   keys_.insert(problem.key);
-  if (const auto former = former_.find({place.source, problem.key}); former != former_.end())
-    problem.key = fmt::format("{} (now {})", former->second, problem.key);
   problems_.emplace_back(place, std::move(problem));
 }
 
@@ -42,31 +38,6 @@ std::vector<base::Problem> Report::sorted() const {
 
 void Report::throw_if_any() const {
   if (auto all = sorted(); !all.empty()) throw base::InputError(std::move(all));
-}
-
-void Report::note_name(const Place& place, const std::string& former, const std::string& now,
-                       const std::string& remark) {
-  former_.try_emplace({place.source, now}, former);
-  notes_.emplace_back(
-      place, to_string(base::Problem{.file = sources_.at(static_cast<std::size_t>(place.source)),
-                                     .line = place.line,
-                                     .column = place.column,
-                                     .what = former + " is now called " + now + remark}));
-}
-
-void Report::add_notes(const std::vector<std::string>& notes) {
-  const Place last{.source = static_cast<int>(sources_.size())};
-  for (const std::string& note : notes) notes_.emplace_back(last, note);
-}
-
-std::vector<std::string> Report::notes(int first_source) const {
-  std::vector<std::pair<Place, std::string>> all = notes_;
-  std::ranges::stable_sort(all, {}, &std::pair<Place, std::string>::first);
-  std::vector<std::string> texts;
-  for (const auto& [place, text] : all)
-    if (place.source >= first_source && std::ranges::find(texts, text) == texts.end())
-      texts.push_back(text);
-  return texts;
 }
 
 }  // namespace consim::description

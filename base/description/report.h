@@ -1,8 +1,7 @@
-// Collects the problems of a scenario or profile with their locations, and non-fatal notes.
+// Collects the problems of a scenario or profile with their locations.
 #pragma once
 
 #include <functional>
-#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -32,22 +31,11 @@ class Report {
   std::vector<base::Problem> sorted() const;
   void throw_if_any() const;
 
-  /// Notes the use of a renamed key: "f.toml:12:1: a.old is now called a.new". Problems added later
-  /// for this key in the same source also mention the former name.
-  void note_name(const Place& place, const std::string& former, const std::string& now,
-                 const std::string& remark);
-  /// Adds notes about other files. They are listed last.
-  void add_notes(const std::vector<std::string>& notes);
-  /// Returns the distinct notes sorted by location, omitting sources before `first_source`.
-  std::vector<std::string> notes(int first_source = 0) const;
-
  private:
   std::vector<std::string> sources_;
   std::vector<std::pair<Place, base::Problem>> problems_;
   std::set<std::string, std::less<>> keys_;  // keys that have a problem
   std::vector<base::Problem> elsewhere_;
-  std::vector<std::pair<Place, std::string>> notes_;
-  std::map<std::pair<int, std::string>, std::string> former_;  // former names, by source and key
 };
 
 }  // namespace consim::description

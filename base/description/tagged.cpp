@@ -38,10 +38,8 @@ struct TaggedTable {
   }
 
   const ErasedOption* find(const std::string& name, void* out) const {
-    for (const ErasedOption& option : options) {
-      const bool is_former = !option.former.empty() && name == option.former;
-      if (option.match(is_former ? option.names.front() : name, out)) return &option;
-    }
+    for (const ErasedOption& option : options)
+      if (option.match(name, out)) return &option;
     return nullptr;
   }
 
@@ -105,11 +103,8 @@ struct TaggedTable {
     std::vector<std::string> patterns;
     Table tags = names_schema(names());
     for (const ErasedOption& option : options) {
-      // A former spelling becomes a pattern, which editors accept but don't suggest.
-      std::string pattern = option.pattern;
-      if (!option.former.empty()) pattern += (pattern.empty() ? "" : "|") + option.former;
-      schemas.push_back({option.names, pattern, option.fields.schemas(option.prototype)});
-      if (!pattern.empty()) patterns.push_back(pattern);
+      schemas.push_back({option.names, option.pattern, option.fields.schemas(option.prototype)});
+      if (!option.pattern.empty()) patterns.push_back(option.pattern);
     }
     if (!patterns.empty()) tags = either_schema(tags, pattern_schema(join(patterns, "|")));
     KeySchema key{.name = tag, .values = tags};
@@ -132,9 +127,6 @@ struct TaggedTable {
     const std::string default_tag =
         layout.default_tag.empty() ? "required" : "`\"" + layout.default_tag + "\"`";
     all.insert(all.begin(), {tag, tags_text(), default_tag, text, "", {}, false});
-    for (const ErasedOption& option : options)
-      if (!option.former.empty())
-        all.front().former_values.emplace_back(option.former, option.names.front());
     return all;
   }
 };

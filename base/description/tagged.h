@@ -39,7 +39,6 @@ struct Option {
       tag_of;  ///< returns nullopt for another option's value
   Fields<V> fields;
   std::string pattern = {};  ///< regular expression for other tag values; may be empty
-  std::string former = {};   ///< former spelling of the tag, or empty
 
   /// Returns the label in the reference: "cifar10, cifar100", or "resnet20, …" for a pattern.
   std::string label() const { return note.empty() ? join(names, ", ") : names.front() + ", …"; }
@@ -73,14 +72,6 @@ struct Part {
   Fields<A> keys = {};
   std::string example = {};  ///< example in command-line syntax, if there is one
   Numbered<A> numbered = {};
-  std::string former = {};  ///< former spelling of the tag, or empty
-
-  /// Returns a copy that also accepts `spelling` as its tag (base/description/spellings.h).
-  Part formerly(std::string spelling) const {
-    Part copy = *this;
-    copy.former = std::move(spelling);
-    return copy;
-  }
 
   std::string tag() const {
     return numbered.number ? name + std::to_string(numbered.usual.front()) : name;
@@ -99,7 +90,7 @@ template <class V, class Is>
   const auto tag_of = [name = part.name, is](const V& value) {
     return is(value) ? std::optional(name) : std::nullopt;
   };
-  return {{part.name}, "", part.doc, prototype, match, tag_of, part.keys, "", part.former};
+  return {{part.name}, "", part.doc, prototype, match, tag_of, part.keys};
 }
 
 /// Returns an option that covers all values with the same variant alternative as the prototype.
@@ -115,7 +106,7 @@ Option<V> alternative_option(const Part<V>& part, const V& prototype, Variant va
 /// A type-erased Option<V>. The pointers point to a V.
 struct ErasedOption {
   std::vector<std::string> names;
-  std::string label, note, doc, pattern, former;
+  std::string label, note, doc, pattern;
   FieldList fields;
   const void* prototype = nullptr;
   Function<bool(const std::string& tag, void* out)> match;
@@ -152,18 +143,12 @@ class Tagged {
   }
   template <class A>
   Tagged& option(const Part<A>& part) {
-    option(part.name, part.keys, part.doc).formerly(part.former);
+    option(part.name, part.keys, part.doc);
     if (const Numbered<A>& numbered = part.numbered; numbered.number != nullptr)
       take_numbers(
           {numbered.usual, numbered.note,
            [make = numbered.make](int number) -> std::optional<V> { return make(number); }},
           [number = numbered.number](const V& value) { return std::get<A>(value).*number; });
-    return *this;
-  }
-
-  /// Makes the option added last accept a former spelling of its tag as well.
-  Tagged& formerly(std::string spelling) {
-    options_.back().former = std::move(spelling);
     return *this;
   }
 
@@ -209,8 +194,8 @@ class Tagged {
     const auto tag_of = [&option](const void* value) {
       return option.tag_of(*static_cast<const V*>(value));
     };
-    return {option.names,  option.label(),       option.note,       option.doc, option.pattern,
-            option.former, option.fields.list(), &option.prototype, match,      tag_of};
+    return {option.names,         option.label(),    option.note, option.doc, option.pattern,
+            option.fields.list(), &option.prototype, match,       tag_of};
   }
 
   std::string tag_;

@@ -25,7 +25,6 @@
 #include "run/inputs/scenario_source.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/schema/contradictions.h"
-#include "scenarios/schema/scenario_schema.h"
 
 namespace consim::python {
 namespace {
@@ -135,31 +134,22 @@ std::vector<std::string> missing_workload(const description::Value& root) {
   return {"workload.dataset=\"given\"", "workload.model=\"given\""};
 }
 
-Scenario parsed(const RunRequest& request, const std::vector<std::string>& settings) {
+Scenario parsed(const RunRequest& request, const std::vector<std::string>& settings,
+                std::vector<std::string>* notes = nullptr) {
   const std::string file = request.file.empty() ? kDictFile : request.file;
   return scenarios::parse_scenario(
       request.text, {.file = file, .directory = std::filesystem::path(file).parent_path()},
-      settings);
+      settings, notes);
 }
 
-// Parses the scenario, and mentions former names of keys and changed inputs, as the command does.
+// Parses the scenario, and mentions replaced keys and changed inputs, as the command does.
 Scenario parsed_with_notes(const RunRequest& request, const std::vector<std::string>& settings) {
-  const std::string file = request.file.empty() ? kDictFile : request.file;
-  std::vector<std::string> sources(settings.size() + 1, kSetFile);
-  sources.front() = file;
-  description::Report report(std::move(sources));
-  description::Value root = description::parse_document(request.text, file);
-  description::apply_overrides(root, settings, report);
-  description::move_keys(root, scenarios::moved_scenario_keys(), report);
-  Scenario scenario = scenarios::read_scenario(
-      root, {.file = file, .directory = std::filesystem::path(file).parent_path()}, report);
-  for (const std::string& note : report.notes(request.is_generated ? 1 : 0)) {
-    // Positions in generated text mean nothing to the caller.
-    const std::string source = note.substr(0, note.find(':'));
-    mention(source == kDictFile || source == kSetFile ? note.substr(note.find(": ") + 2) : note);
-  }
+  std::vector<std::string> notes;
+  Scenario scenario = parsed(request, settings, &notes);
+  for (const auto& note : notes) mention(note);
   if (request.is_generated && !request.file.empty())
-    for (const auto& note : run::notes_on_stored_inputs(file, scenario, !request.settings.empty()))
+    for (const auto& note :
+         run::notes_on_stored_inputs(request.file, scenario, !request.settings.empty()))
       mention(note);
   return scenario;
 }
@@ -230,7 +220,7 @@ std::vector<std::string> settings_with_workload(const RunRequest& request) {
 base::InputError for_python(const base::InputError& error) {
   std::vector<base::Problem> problems = error.problems();
   for (base::Problem& problem : problems) {
-    const bool is_setting = problem.file.starts_with("--set[") || problem.file == kSetFile;
+    const bool is_setting = problem.file.starts_with("--set[");
     if (!is_setting && problem.file != kDictFile) continue;
     problem.file = is_setting ? kSetFile : "";
     problem.line = problem.column = 0;

@@ -22,9 +22,7 @@ description::Fields<sim::LowRank> low_rank_fields() {
 description::Fields<sim::Threshold> threshold_fields() {
   return description::Fields<sim::Threshold>().add(
       &sim::Threshold::least, description::number({.least = 0}),
-      {.name = "threshold",
-       .doc = "the variable is sent only if its norm exceeds this",
-       .former = {description::spelled("least")}});
+      {.name = "threshold", .doc = "the variable is sent only if its norm exceeds this"});
 }
 
 description::Fields<sim::DeclaredSize> declared_fields() {

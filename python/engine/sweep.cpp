@@ -232,7 +232,7 @@ class Sweep {
   static nb::dict task_of_run(const run::Batch& batch, const run::PlannedRun& one) {
     nb::dict entry;
     entry["arm"] = batch.point_of(one).arm;
-    entry["scenario"] = scenarios::to_toml_as_spelled(one.scenario);
+    entry["scenario"] = scenarios::to_toml(one.scenario);
     entry["output"] = one.output.string();
     entry["starts_over"] = one.action == run::Action::kAgain;
     entry["until"] = one.until;

@@ -18,6 +18,7 @@
 #include "run/problems.h"
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/loading/renames.h"
 #include "scenarios/loading/stored.h"
 #include "scenarios/loading/sweep.h"
 #include "scenarios/schema/secrets.h"
@@ -153,7 +154,9 @@ bool has_former_name(const scenarios::SweepPoint& point) {
         (file.stem() == tuned || file.stem().string().starts_with(tuned + ",seed=") ||
          file.stem().string().starts_with(tuned + ".pilot-")))
       ignored.of([&] {
-        found = StoredRun(results::read_description(file)).scenario().name.starts_with(tuned);
+        found = StoredRun(results::read_description(file))
+                    .scenario()
+                    .name.starts_with(current_name(tuned, point.scenario));
       });
   return found;
 }

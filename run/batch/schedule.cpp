@@ -180,8 +180,7 @@ void Schedule::try_to_claim(std::size_t i, Round& round) {
 
 void Schedule::write_scenario(const PlannedRun& run) const {
   const fs::path path = scenario_file(run);
-  const std::string text =
-      std::string(kScenarioMark) + to_toml_as_spelled(without_secrets(run.scenario));
+  const std::string text = std::string(kScenarioMark) + to_toml(without_secrets(run.scenario));
   if (fs::exists(path)) {
     if (!options_.reads_scenario_files && !file_starts_with(path, kScenarioMark)) return;
     if (fs::file_size(path) == text.size() && file_starts_with(path, text)) return;

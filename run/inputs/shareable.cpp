@@ -59,7 +59,7 @@ std::string shareable(const std::string& text, const scenarios::Scenario& scenar
 }
 
 std::string shareable_toml(const scenarios::Scenario& scenario, const fs::path& folder) {
-  return shareable(to_toml_as_spelled(without_secrets(scenario)), scenario, folder);
+  return shareable(to_toml(without_secrets(scenario)), scenario, folder);
 }
 
 void make_shareable(results::ResultFile& file) {

@@ -1,6 +1,7 @@
 #include "run/inputs/stored_run.h"
 
 #include <algorithm>
+#include <charconv>
 #include <vector>
 
 #include "base/errors.h"
@@ -27,16 +28,6 @@ bool is_present(const fs::path& path) {
 
 std::string present_path(const StoredRun& stored, const std::string& path) {
   return is_present(path) || !is_present(stored.moved(path)) ? path : stored.moved(path);
-}
-
-// Earlier versions stored "ring" if a script named no all-reduce, and no transport for a link whose
-// rates were overridden. Later ones always list that key, at least in a comment.
-void adopt_later_defaults(NetworkConfig& stored, const NetworkConfig& current,
-                          const std::string& text) {
-  if (stored.transport || text.find("\n# transport:") != std::string::npos) return;
-  stored.transport = current.transport;
-  if (current.collective == sim::AllReduce::kBackend && stored.collective == sim::AllReduce::kRing)
-    stored.collective = current.collective;
 }
 
 }  // namespace
@@ -88,7 +79,7 @@ Scenario stored_like(const Scenario& current, const results::ResultFile& file) {
   // A single run and a sweep have different defaults, but can continue each other's runs.
   if (!current.given.contains("output.models") && scenario.output.models != StoredModels::kAll)
     scenario.output.models = current.output.models;
-  adopt_later_defaults(scenario.cluster.network, current.cluster.network, file.scenario);
+  adopt_current(scenario, current, file.summary.attributes.program_numerics);
   return scenario;
 }
 
@@ -100,6 +91,9 @@ Scenario stored_like(const Scenario& current, const record::Checkpoint& checkpoi
   results::RootAttributes& place = file.summary.attributes;
   place.directory = text_of(checkpoint.texts(), "directory");
   place.input_files = text_of(checkpoint.texts(), "input_files");
+  const std::string version = text_of(checkpoint.texts(), "numerics_version");
+  place.program_numerics = 0;  // the earliest checkpoints have no version
+  std::from_chars(version.data(), version.data() + version.size(), place.program_numerics);
   base::AllProblems ignored;    // without fingerprints, fewer paths are recognized
   if (place.directory.empty())  // earlier versions stored them only in the result
     ignored.of([&] { place.input_files = results::read_summary(output).attributes.input_files; });
@@ -120,9 +114,10 @@ bool has_moved_files(const results::ResultFile& file) {
 
 std::string runnable_text(const results::ResultFile& file) {
   const StoredRun stored(file);
-  if (!has_moved_files(file) && !lacks_keys(file.scenario, stored.scenario())) return file.scenario;
+  if (!has_moved_files(file) && !needs_migration(file.scenario, stored.scenario()))
+    return file.scenario;
   const auto locate = [&](const std::string& path) { return present_path(stored, path); };
-  return to_toml_as_spelled(stored_scenario(file.scenario, file.summary.path.string(), {locate}));
+  return to_toml(stored_scenario(file.scenario, file.summary.path.string(), {locate}));
 }
 
 Scenario as_resumed(const Scenario& scenario, const std::vector<fs::path>& results) {

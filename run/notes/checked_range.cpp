@@ -45,16 +45,6 @@ std::vector<std::string> beyond_hivemind(const sim::Cluster& cluster) {
 
 std::vector<std::string> beyond_algorithm(const sim::Cluster& cluster, sim::AllReduce kind,
                                           base::Bytes size) {
-  // Earlier manuals described hivemind's delay per phase as an overhead of 1.6 s.
-  constexpr base::Duration kLongOverhead{100'000'000};
-  if (kind == sim::AllReduce::kButterfly && cluster.nodes > 2 &&
-      cluster.link.overhead >= kLongOverhead)
-    return {fmt::format(
-        "cluster.network.overhead is paid for each message, so {0} times in a butterfly "
-        "all-reduce. For a delay in each of its two phases, as in hivemind, remove that key and "
-        "add its {1} to cluster.network.latency, or to each one-way latency between and within "
-        "regions",
-        2 * (cluster.nodes - 1), base::to_string(cluster.link.overhead))};
   if (kind == sim::AllReduce::kFastest && cluster.link.sharing == sim::Sharing::kFlows &&
       cluster.nodes > sim::kMaxButterflyNodes)
     return {

@@ -395,12 +395,6 @@ std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
   return notes;
 }
 
-scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs) {
-  scenarios::FormerValues former;
-  for (const ComparedRun* run : all_parts(runs)) former.add(run->scenario.former_values);
-  return former;
-}
-
 std::vector<const ComparedRun*> ComparedRun::parts() const {
   std::vector<const ComparedRun*> all;
   for (const auto& part : earlier) all.push_back(part.get());

@@ -17,7 +17,6 @@
 #include <vector>
 
 #include "analysis/quantity.h"
-#include "scenarios/config/former_values.h"
 #include "scenarios/config/scenario.h"
 #include "sim/results/reader.h"
 
@@ -74,9 +73,6 @@ std::vector<std::string> overshoot_notes(const std::vector<ComparedRun>& runs,
 /// Returns the stored notes on starved or stale asynchronous runs (run/notes/starvation.h), each
 /// kind once, with the names of the runs.
 std::vector<std::string> asynchronous_notes(const std::vector<ComparedRun>& runs);
-
-/// Returns the renamed values that tables of these runs show in their former spelling.
-scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs);
 
 /// Returns whether the key distinguishes configurations. The seed, the name, references and output
 /// keys don't.

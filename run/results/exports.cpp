@@ -179,13 +179,12 @@ void export_hdf5(const ExportRequest& request, const Notify& note, Exported& don
     if (fs::equivalent(run.file.summary.path, request.hdf5, none))
       base::refuse_file(request.hdf5, "is one of the results", "expected another file");
   record::JointRuns joint;
-  const scenarios::FormerValues former = former_values(runs);
   std::vector<std::string> keys = different_keys(runs);
   keys.insert(keys.begin(), {"name", "seed"});
   for (const std::string& key : keys) {
     record::JointKey& added = joint.keys.emplace_back(key);
     for (const ComparedRun& run : runs)
-      added.values.push_back(former.respelled(key, scenarios::value_of(run.scenario, key)));
+      added.values.push_back(scenarios::value_of(run.scenario, key));
     added.values = with_short_paths(std::move(added.values));
   }
   record::JointKey& calculations = joint.keys.emplace_back("numerics_version");

@@ -84,11 +84,10 @@ bool is_scenario_key(const std::string& key, const std::vector<ComparedRun>& run
   });
 }
 
-std::string joined_heading(const ComparedRun& run, const std::string& key,
-                           const scenarios::FormerValues& former) {
+std::string joined_heading(const ComparedRun& run, const std::string& key) {
   std::vector<std::string> values;
   for (const ComparedRun* part : run.parts()) {
-    std::string value = former.respelled(key, scenarios::heading_of(part->scenario, key));
+    std::string value = scenarios::heading_of(part->scenario, key);
     if (values.empty() || values.back() != value) values.push_back(std::move(value));
   }
   if (values.size() == 1 || is_of_start(key)) return values.back();
@@ -97,12 +96,11 @@ std::string joined_heading(const ComparedRun& run, const std::string& key,
 }
 
 std::vector<std::string> headings_of(const std::vector<ComparedRun>& runs, const std::string& key) {
-  const scenarios::FormerValues former = former_values(runs);
   const bool is_fact = !is_scenario_key(key, runs);
   std::vector<std::string> headings;
   for (const ComparedRun& run : runs)
     headings.push_back(is_fact ? analysis::fact_label(run.file, key).value_or(scenarios::kNotGiven)
-                               : joined_heading(run, key, former));
+                               : joined_heading(run, key));
   return with_short_paths(std::move(headings));
 }
 

@@ -39,8 +39,7 @@ inline bool is_of_start(const std::string& key) { return key.starts_with("worklo
 
 /// Returns a scenario key's value, or its values in the parts of a joined run: "dsgd then
 /// allreduce".
-std::string joined_heading(const ComparedRun& run, const std::string& key,
-                           const scenarios::FormerValues& former);
+std::string joined_heading(const ComparedRun& run, const std::string& key);
 /// Returns the key's value in each run, as a label.
 std::vector<std::string> headings_of(const std::vector<ComparedRun>& runs, const std::string& key);
 /// Returns a text for each run that is equal where the runs have the same place on the axis of this

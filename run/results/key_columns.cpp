@@ -19,10 +19,9 @@ namespace {
 bool is_setting(const std::string& key) { return key != "name" && !key.starts_with("output."); }
 
 KeyColumn key_column(const std::string& key, const std::vector<ComparedRun>& runs) {
-  const scenarios::FormerValues former = former_values(runs);
   KeyColumn column{key};
   for (const ComparedRun& one : runs)
-    column.values.push_back(former.respelled(key, scenarios::value_of(one.scenario, key)));
+    column.values.push_back(scenarios::value_of(one.scenario, key));
   return column;
 }
 
@@ -61,11 +60,6 @@ std::vector<KeyColumn> shown_keys(const std::vector<std::string>& keys,
   for (const KeyColumn& column : partial)
     if (const std::size_t before = std::exchange(distinct, add_column(column)); distinct > before)
       shown.push_back(column);
-  // A renamed key keeps its former column too, which existing scripts may read.
-  for (const description::Spelling& one : scenarios::scenario_spellings())
-    if (!one.is_value && std::ranges::count(shown, one.key, &KeyColumn::key) > 0 &&
-        scenarios::value_of(runs.front().scenario, one.former_key()) != scenarios::kNotGiven)
-      shown.push_back(key_column(one.former_key(), runs));
   return shown;
 }
 

@@ -196,10 +196,9 @@ FeatureTable distinguishing_values(const std::vector<ComparedRun>& runs, const L
 // Returns whether some label omits the key's value. Keys that only some runs have are skipped,
 // since other keys imply them: only a torus has rows.
 bool is_unlabeled(const std::vector<ComparedRun>& runs, const std::string& key) {
-  const scenarios::FormerValues former = former_values(runs);
   bool unlabeled = false;
   for (const ComparedRun& run : runs) {
-    const std::string value = former.respelled(key, scenarios::heading_of(run.scenario, key));
+    const std::string value = scenarios::heading_of(run.scenario, key);
     if (value == scenarios::kNotGiven) return false;
     unlabeled |= run.row.find(value) == std::string::npos;
   }
@@ -209,7 +208,7 @@ bool is_unlabeled(const std::vector<ComparedRun>& runs, const std::string& key) 
 // Labels a run that sets none of the keys in the other runs' labels, such as "no control".
 std::string label_of_absence(const ComparedRun& run, const Texts& different, bool among_joined) {
   for (const std::string& key : different)
-    if (joined_heading(run, key, {}) == scenarios::kNotGiven) {
+    if (joined_heading(run, key) == scenarios::kNotGiven) {
       if (among_joined && is_of_start(key)) return "not continued";
       if (!key.starts_with("phase.")) return "no " + subject_of(key);
       return run.scenario.phase.empty() ? "no phases" : "fewer phases";

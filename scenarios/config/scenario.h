@@ -30,7 +30,6 @@
 #include "models/network_learner.h"
 #include "models/partition.h"
 #include "models/quadratic.h"
-#include "scenarios/config/former_values.h"
 #include "scenarios/config/given_keys.h"
 #include "sim/algorithms/control.h"
 #include "sim/algorithms/list.h"
@@ -358,7 +357,6 @@ struct Scenario {
   std::vector<Phase> phase;  ///< in order; empty: the run has a single phase
   RunConfig run;
   OutputConfig output;
-  FormerValues former_values = {};  ///< not a key: the former spellings that it was read with
   std::optional<ScriptConfig> script = {};
   std::map<std::string, std::string> params = {};  ///< the hyperparameters of custom code, as TOML
   GivenKeys given = {};                            ///< not a key: the keys that the user has set

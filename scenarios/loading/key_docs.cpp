@@ -55,16 +55,6 @@ void add_sections(const std::vector<KeyDoc>& docs, const std::string& prefix, st
   }
 }
 
-void add_former(const std::vector<KeyDoc>& docs, const std::string& prefix, std::string& text) {
-  for (const KeyDoc& doc : docs) {
-    for (const FormerName& former : doc.former)
-      if (!former.silent)
-        text += fmt::format("| `{}{}` | `{}{}` |\n", former.is_path() ? "" : prefix, former.name,
-                            prefix, doc.name);
-    add_former(doc.inner, prefix + doc.name + ".", text);
-  }
-}
-
 void add_keys(const std::vector<KeyDoc>& docs, const std::string& prefix,
               std::vector<ScenarioKey>& keys) {
   for (const KeyDoc& doc : docs) {
@@ -128,19 +118,9 @@ std::string scenario_reference() {
   add_table(docs, text);
   add_sections(docs, "", text);
   text += "\n## Keys of a device profile\n\n";
-  const std::vector<KeyDoc> device = table(sim::Device::keys()).inner;
-  add_table(device, text);
+  add_table(table(sim::Device::keys()).inner, text);
   text += "\n## Keys of a link profile\n\n";
   add_table(table(sim::LinkProfile::keys()).inner, text);
-  text += "\n## Former names\n\nThese keys and values from earlier versions still work.\n\n";
-  text += "| former name | name |\n|---|---|\n";
-  add_former(docs, "", text);
-  add_former(device, "", text);
-  for (const Spelling& one : scenario_spellings())
-    if (one.is_value)
-      text += fmt::format("| `{0} = \"{1}\"` | `{0} = \"{2}\"` |\n", one.key, one.former, one.now);
-    else
-      text += fmt::format("| `{}` | `{}` |\n", one.former_key(), one.key);
   return text;
 }
 

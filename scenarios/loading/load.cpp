@@ -23,8 +23,6 @@ using namespace description;
 
 namespace {
 
-constexpr int kFirstOverride = 1;  // index into a report's sources
-
 std::vector<std::string> sources(const std::string& file, std::size_t overrides) {
   std::vector<std::string> names = {file};
   for (std::size_t i = 1; i <= overrides; ++i) names.push_back(fmt::format("--set[{}]", i));
@@ -42,28 +40,27 @@ void throw_if_any(const Report& report) {
   if (!problems.empty()) throw base::InputError(std::move(problems));
 }
 
-// Notes a link profile whose values are both replaced. Overrides may replace a file's in silence.
-void note_replaced_link(const Value& root, Report& report) {
-  const std::string table = "cluster.network.";
-  const Value* link = find_value(root, table + "link");
-  if (link == nullptr) return;
-  for (const char* key : {"latency", "bandwidth"}) {
-    const Value* own = find_value(root, table + key);
-    if (own == nullptr || own->place.source < link->place.source) return;
-    if (link->place.source == 0 && own->place.source > 0) return;
-  }
-  report.add_notes({base::no_effect({table + "link"}, "latency and bandwidth are both given")});
-}
-
 Value read_root(std::string_view text, const std::vector<std::string>& overrides,
                 const std::string& file, Report& report) {
   Value root = parse_document(text, file);
   apply_overrides(root, overrides, report);
-  move_keys(root, moved_scenario_keys(), report);
   return root;
 }
 
 }  // namespace
+
+// Notes a link profile whose values are both replaced. Overrides may replace a file's in silence.
+std::vector<std::string> notes_on_document(const Value& root) {
+  const std::string table = "cluster.network.";
+  const Value* link = find_value(root, table + "link");
+  if (link == nullptr) return {};
+  for (const char* key : {"latency", "bandwidth"}) {
+    const Value* own = find_value(root, table + key);
+    if (own == nullptr || own->place.source < link->place.source) return {};
+    if (link->place.source == 0 && own->place.source > 0) return {};
+  }
+  return {base::no_effect({table + "link"}, "latency and bandwidth are both given")};
+}
 
 Scenario read_scenario(const Value& root, const Origin& origin, Report& report) {
   Scenario scenario;
@@ -80,9 +77,7 @@ Scenario read_scenario(const Value& root, const Origin& origin, Report& report) 
     scenario.output.models = StoredModels::kNone;
   find_contradictions(scenario, root, report);
   throw_if_any(report);
-  resolve_profiles(scenario.cluster, report);
-  note_replaced_link(root, report);
-  scenario.former_values = FormerValues::in(root);
+  resolve_profiles(scenario.cluster);
   return scenario;
 }
 
@@ -92,18 +87,14 @@ Scenario parse_scenario(std::string_view text, const Origin& origin,
   Report report(sources(origin.file, overrides.size()));
   const Value root = read_root(text, overrides, origin.file, report);
   Scenario scenario = read_scenario(root, origin, report);
-  if (notes != nullptr) *notes = report.notes(kFirstOverride);
+  if (notes != nullptr) *notes = notes_on_document(root);
   return scenario;
 }
 
 Scenario load_scenario(const std::filesystem::path& file, const std::vector<std::string>& overrides,
                        std::vector<std::string>* notes) {
   const auto [path, text] = named_text(file);
-  Report report(sources(path.string(), overrides.size()));
-  const Value root = read_root(text, overrides, path.string(), report);
-  Scenario scenario = read_scenario(root, {path.string(), path.parent_path()}, report);
-  if (notes != nullptr) *notes = report.notes();
-  return scenario;
+  return parse_scenario(text, {path.string(), path.parent_path()}, overrides, notes);
 }
 
 std::vector<base::Problem> locate(const std::vector<base::Problem>& problems,
@@ -226,11 +217,6 @@ std::string text_of(const Value& value) {
 
 }  // namespace
 
-std::string to_toml_as_spelled(const Scenario& scenario) {
-  const Value root = scenario.former_values.respelled(scenario_format().write(scenario));
-  return print_document(*root.get<Table>());
-}
-
 std::string to_toml(const Scenario& scenario) {
   return print_document(*scenario_format().write(scenario).get<Table>());
 }
@@ -238,21 +224,20 @@ std::string to_toml(const Scenario& scenario) {
 std::string value_of(const Scenario& scenario, const std::string& key) {
   const Value root = shown_keys(scenario);
   std::vector<const Value*> found;
-  collect(root, current_path(key, moved_scenario_keys()), found);
+  collect(root, key, found);
   std::vector<std::string> texts;
   for (const Value* value : found) texts.push_back(text_of(*value));
   return texts.empty() ? kNotGiven : base::joined(texts, ", ");
 }
 
 std::string heading_of(const Scenario& scenario, const std::string& key) {
-  const std::string path = current_path(key, moved_scenario_keys());
   const Value root = shown_keys(scenario), usual = scenario_format().write(Scenario{});
-  const Value* found = find_value(root, path);
+  const Value* found = find_value(root, key);
   const Table* table = found == nullptr ? nullptr : found->get<Table>();
   if (table == nullptr) return value_of(scenario, key);
   std::vector<std::string> texts;
   for (const auto& entry : table->entries)
-    if (const Value* other = find_value(usual, path + "." + entry.key);
+    if (const Value* other = find_value(usual, key + "." + entry.key);
         entry.incidental ||
         (!texts.empty() && other != nullptr && print_value(*other) == print_value(entry.value)))
       continue;
@@ -282,15 +267,8 @@ std::vector<Difference> differences(const Scenario& a, const Scenario& b) {
   return differences;
 }
 
-const std::vector<Spelling>& scenario_spellings() {
-  static const std::vector<Spelling> kSpellings = spellings(scenario_format().inner);
-  return kSpellings;
-}
-
 std::string matching_label(const std::string& given, const std::vector<std::string>& labels) {
   if (std::ranges::find(labels, given) != labels.end()) return given;
-  for (const std::string& label : labels)
-    if (spelled_alike(given, label, scenario_spellings())) return label;
   const auto ends_so = [&](const std::string& label) {
     return label.ends_with(", " + given) || label.ends_with("," + given);
   };

@@ -17,8 +17,7 @@
 //
 // Here and in sweep.h, the name of a built-in example (examples.h) can stand for a file.
 //
-// Key names from earlier versions still work. For each one that the user wrote, `notes` receives a
-// line with the current name.
+// `notes` receives a line for each key that has no effect because another one replaces it.
 //
 //   Scenario s = load_scenario("ring.toml", {"topology.nodes=8", "run.steps=10"});
 #pragma once
@@ -29,7 +28,6 @@
 #include <string_view>
 #include <vector>
 
-#include "base/description/spellings.h"
 #include "base/errors.h"
 #include "scenarios/config/scenario.h"
 
@@ -47,8 +45,7 @@ struct Origin {
   std::filesystem::path directory = {};
 };
 
-/// Parses a scenario from text. The text is assumed to be generated, so `notes` covers only the
-/// overrides. To look at a result's scenario, use stored.h instead.
+/// Parses a scenario from text. To look at a result's scenario, use stored.h instead.
 Scenario parse_scenario(std::string_view text, const Origin& origin,
                         const std::vector<std::string>& overrides = {},
                         std::vector<std::string>* notes = nullptr);
@@ -73,8 +70,7 @@ enum class FileKind : std::uint8_t {
 /// Returns kUnknown also if the file is unreadable, can be read only once (a pipe), or isn't TOML.
 FileKind file_kind(const std::filesystem::path& file);
 
-// Serializing and comparing scenarios. Only the two functions to_toml see secrets
-// (schema/secrets.h).
+// Serializing and comparing scenarios. Only to_toml sees secrets (schema/secrets.h).
 //
 //   parse_scenario(to_toml(s), {}) == s                 // for every valid s
 //   value_of(s, "topology.nodes")  ->  "16"
@@ -83,14 +79,12 @@ FileKind file_kind(const std::filesystem::path& file);
 /// Returns the resolved scenario as TOML, with all defaults and in the key order of
 /// docs/scenario.md. Unset optional keys appear as comments. Equal scenarios give identical bytes.
 std::string to_toml(const Scenario& scenario);
-/// Like to_toml, but keeps the former spellings of values that the scenario was read with.
-std::string to_toml_as_spelled(const Scenario& scenario);
 
 inline constexpr const char* kNotGiven = "(not given)";
 
 /// Returns the value of `key` as TOML, with strings unquoted and tables in braces, or kNotGiven if
 /// the key is absent or unset. `key` is a dotted path with indices for lists
-/// (`phase.0.algorithm.kind`); former key names work too. The index `*` selects all elements that
+/// (`phase.0.algorithm.kind`). The index `*` selects all elements that
 /// have a value and lists them in order: "0.5" or "0.5, 0.5".
 std::string value_of(const Scenario& scenario, const std::string& key);
 /// Like value_of(), but formatted as a label. A table is reduced to its strings and numbers, as in
@@ -115,11 +109,8 @@ std::vector<Difference> differences(const Scenario& a, const Scenario& b);
 /// texts if they have no differences.
 std::string run_text(const Scenario& scenario);
 
-/// Returns the former spellings of scenario keys and values.
-const std::vector<description::Spelling>& scenario_spellings();
-
-/// Returns the label that `given` means: `given` itself, unless `labels` has it only in another
-/// spelling ("alie" for "a_little"), or after an arm's name ("local, period=4" for "period=4").
+/// Returns the label that `given` means: `given` itself, unless `labels` has it only after an arm's
+/// name ("local, period=4" for "period=4").
 std::string matching_label(const std::string& given, const std::vector<std::string>& labels);
 
 }  // namespace consim::scenarios

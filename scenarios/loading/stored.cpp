@@ -6,8 +6,8 @@
 #include <variant>
 
 #include "base/description/document.h"
-#include "base/description/overrides.h"
 #include "base/errors.h"
+#include "scenarios/loading/renames.h"
 #include "scenarios/schema/scenario_schema.h"
 
 namespace consim::scenarios {
@@ -18,6 +18,8 @@ namespace {
 
 // The numerics version of 0.2.0, the last release with the defaults below.
 constexpr std::int64_t kFormerNumerics = 16;
+// The first numerics version with `cluster.network.transport` and the collective "backend".
+constexpr std::int64_t kNumericsWithTransport = 13;
 
 // The table of former defaults. Each row(key, member, former value) names a key that is always
 // stored today, so a stored scenario that lacks it is older than the key or left it unset.
@@ -120,19 +122,20 @@ void set_former_defaults(Scenario& scenario, const auto& applies) {
 Scenario stored_scenario(std::string_view text, const std::string& file, const StoredPaths& paths) {
   Report report({file});
   Value root = parse_document(text, file);
-  move_keys(root, moved_scenario_keys(), report);
+  apply_renames(root);
   Reading reading{report, {}, &paths};
   Scenario scenario;
   scenario_format().read(root, {reading, ""}, scenario);
   report.throw_if_any();
   resolve_alternatives(scenario, root);
   set_former_defaults(scenario, [&](const std::string& key) { return !find_value(root, key); });
-  scenario.former_values = FormerValues::in(root);
+  scenario.name = current_name(scenario.name, scenario);
   return scenario;
 }
 
-bool lacks_keys(std::string_view text, Scenario stored) {
-  const Value root = parse_document(text, "");
+bool needs_migration(std::string_view text, Scenario stored) {
+  Value root = parse_document(text, "");
+  if (apply_renames(root)) return true;
   bool lacks = false;
   set_former_defaults(stored,
                       [&](const std::string& key) { return lacks |= !find_value(root, key); });
@@ -166,6 +169,18 @@ Scenario with_former_defaults(const Scenario& scenario, const Scenario& stored,
   return resumed;
 }
 
+void adopt_current(Scenario& stored, const Scenario& current, std::int64_t numerics_version) {
+  if (stored.name == current_name(current.name, current)) stored.name = current.name;
+  // Earlier versions stored "ring" if a script named no all-reduce, and no transport for a link
+  // whose rates were overridden.
+  NetworkConfig& network = stored.cluster.network;
+  if (numerics_version >= kNumericsWithTransport || network.transport) return;
+  network.transport = current.cluster.network.transport;
+  if (current.cluster.network.collective == sim::AllReduce::kBackend &&
+      network.collective == sim::AllReduce::kRing)
+    network.collective = sim::AllReduce::kBackend;
+}
+
 std::vector<std::string> paths_in(const Scenario& scenario) {
   std::vector<std::string> paths;
   stored_scenario(to_toml(scenario), scenario.name,
@@ -197,9 +212,8 @@ std::vector<std::string> code_in(const Scenario& scenario) {
 }
 
 void read_profile_files(Scenario& scenario) {
-  Report unused({scenario.name});
   base::AllProblems ignored;  // a comparison then shows the path as a difference
-  ignored.of([&] { resolve_profiles(scenario.cluster, unused); });
+  ignored.of([&] { resolve_profiles(scenario.cluster); });
 }
 
 }  // namespace consim::scenarios

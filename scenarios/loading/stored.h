@@ -9,6 +9,7 @@
 //
 // Defaults change, so stored.cpp has a table of the former ones. It fills in what an earlier
 // version's text lacks, and lets that version's runs resume from a file that relied on them.
+// Renamed keys and values get today's names (renames.h).
 //
 // Errors: InputError if the text has keys or values that this version doesn't know.
 #pragma once
@@ -29,8 +30,9 @@ using description::StoredPaths;
 Scenario stored_scenario(std::string_view text, const std::string& file,
                          const StoredPaths& paths = {});
 
-/// Returns whether the text of `stored` lacks a key whose default has changed since.
-bool lacks_keys(std::string_view text, Scenario stored);
+/// Returns whether the text of `stored` has a former name, or lacks a key whose default has
+/// changed.
+bool needs_migration(std::string_view text, Scenario stored);
 
 /// Returns `scenario` with the defaults of this numerics version for the keys that it doesn't give.
 Scenario with_former_defaults(Scenario scenario, std::int64_t numerics_version);
@@ -38,6 +40,9 @@ Scenario with_former_defaults(Scenario scenario, std::int64_t numerics_version);
 /// default of the build that began the stored run. That build had this numerics version.
 Scenario with_former_defaults(const Scenario& scenario, const Scenario& stored,
                               std::int64_t numerics_version);
+/// Prepares `stored` for a comparison with `current`, whose values it takes where a build with this
+/// numerics version stored the same run differently.
+void adopt_current(Scenario& stored, const Scenario& current, std::int64_t numerics_version);
 
 /// Returns the values of all keys that are paths, of inputs and outputs alike.
 std::vector<std::string> paths_in(const Scenario& scenario);

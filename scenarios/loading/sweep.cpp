@@ -8,7 +8,6 @@
 #include <optional>
 #include <ranges>
 #include <set>
-#include <sstream>
 #include <utility>
 
 #include "base/description/document.h"
@@ -17,6 +16,7 @@
 #include "scenarios/loading/control_references.h"
 #include "scenarios/loading/examples.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/loading/renames.h"
 #include "scenarios/schema/scenario_schema.h"
 #include "scenarios/schema/secrets.h"
 #include "scenarios/schema/sweep_schema.h"
@@ -40,7 +40,7 @@ struct Draft {
   std::size_t first_tuned = 0, after_tuned = 0;  ///< half-open range of the tuned axes
   std::string name = {}, name_without_seed = {};
   std::string tunes = {};                 ///< name without the seed and the tuned values
-  std::set<std::string> parts = {};       ///< name components, without the tuned values
+  std::set<std::string> parts = {};       ///< what `only` may select it by
   std::set<std::string> tuned_keys = {};  ///< short keys, as they appear in names
 
   bool is_tuned(std::size_t axis) const { return axis >= first_tuned && axis < after_tuned; }
@@ -69,61 +69,6 @@ Change placed(Change change, int source) {
   return change;
 }
 
-std::vector<std::string> comma_separated(const std::string& text) {
-  std::vector<std::string> parts;
-  std::istringstream in(text);
-  for (std::string part; std::getline(in, part, ',');) parts.push_back(part);
-  return parts;
-}
-
-// Keeps the names of results that a sweep wrote while its axes were spelled differently, so that
-// `kind = ["alie"]` resumes "kind=a_little.h5", and vice versa.
-class StoredNames {
- public:
-  explicit StoredNames(const fs::path& directory) {
-    std::error_code absent;
-    for (const fs::path& folder : {directory, directory / "trials"})
-      for (const fs::directory_entry& entry : fs::directory_iterator(folder, absent)) {
-        const std::string file = entry.path().filename().string();
-        const std::size_t end = std::min(file.rfind(".h5"), file.rfind(".pilot-"));
-        if (end == std::string::npos) continue;
-        for (const std::string& part : comma_separated(file.substr(0, end))) parts_.insert(part);
-      }
-  }
-
-  /// Returns the part "key=value" of a point's name, spelled as in the stored results if any.
-  std::string name_part(const Axis& axis, const std::string& short_key, const Value& value) const {
-    std::string own = short_key + "=" + value_label(without_secrets(axis.key, value));
-    if (parts_.empty() || parts_.contains(own)) return own;
-    const std::vector<Spelling> known = spellings_below(axis.key);
-    if (known.empty()) return own;
-    for (const std::string& stored : parts_) {
-      if (!spelled_alike(stored, own, known)) continue;
-      const std::string label = stored.substr(stored.find('=') + 1);
-      const auto is_its_owner = [&](const Value& other) {
-        return &other != &value && value_label(other) == label;
-      };
-      if (std::ranges::none_of(axis.values, is_its_owner)) return stored;
-    }
-    return own;
-  }
-
- private:
-  // Returns the spellings of `key` and of the keys inside it. A phase repeats the top-level tables.
-  static std::vector<Spelling> spellings_below(std::string key) {
-    if (key.starts_with("phase."))
-      key.erase(0, key.find('.', std::string_view("phase.").size()) + 1);
-    std::vector<Spelling> found;
-    for (const Spelling& one : scenario_spellings())
-      if (is_above(key, one.key) || key.starts_with("phase") ||
-          (!one.is_value && key == one.former_key()))
-        found.push_back(one);
-    return found;
-  }
-
-  std::set<std::string> parts_;
-};
-
 void name_draft(Draft& draft, const std::string& fallback, const StoredNames& stored) {
   std::vector<std::string> keys;
   for (const Axis* axis : draft.axes) keys.push_back(axis->key);
@@ -131,11 +76,12 @@ void name_draft(Draft& draft, const std::string& fallback, const StoredNames& st
   std::vector<std::string> parts, without_seed, without_tuned;
   draft.parts = {draft.arm->name};
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    parts.push_back(stored.name_part(*draft.axes[i], shown[i], draft.value(i)));
+    const Value value = without_secrets(keys[i], draft.value(i));
+    parts.push_back(stored.part(draft.arm->name, shown[i], {keys[i], {}, value}));
     if (draft.is_tuned(i))
-      draft.tuned_keys.insert(shown[i]);
+      draft.tuned_keys.insert({shown[i], parts.back().substr(0, parts.back().find('='))});
     else
-      draft.parts.insert(parts.back());
+      draft.parts.insert({shown[i] + "=" + value_label(value), parts.back()});
     if (keys[i] == "seed") continue;
     without_seed.push_back(parts.back());
     if (!draft.is_tuned(i)) without_tuned.push_back(parts.back());
@@ -213,13 +159,10 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
   }
 
  private:
-  // Rejects overrides that an axis would overwrite, including under a former name of the key.
+  // Rejects overrides that an axis would overwrite.
   void reject_overridden_axes(Report& report) const {
     const auto replaces = [](const Change& change) {
-      return [now = current_path(change.key, moved_scenario_keys())](const Axis* axis) {
-        return is_above(current_path(axis->key, moved_scenario_keys()), now) ||
-               spelled_alike(axis->key, now, scenario_spellings());
-      };
+      return [&change](const Axis* axis) { return is_above(axis->key, change.key); };
     };
     for (const Change& change : overrides_)
       for (const Arm& arm : sweep_.arms)
@@ -239,16 +182,11 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     // Tuned values and the seeds of trials select nothing: the tuning chooses them.
     const auto has = [&](const std::string& part) {
       const std::string key = part.substr(0, part.find('='));
-      const auto is_like = [&](const std::string& asked) {
-        return [&](const std::string& own) {
-          return own == asked || (key != part && spelled_alike(own, asked, scenario_spellings()));
-        };
-      };
-      return std::ranges::any_of(draft.parts, is_like(part)) ||
-             std::ranges::any_of(draft.tuned_keys, is_like(key)) || (of_trials_ && key == "seed");
+      return draft.parts.contains(part) || draft.tuned_keys.contains(key) ||
+             (of_trials_ && key == "seed");
     };
     return std::ranges::any_of(only_, [&](const std::string& asked) {
-      return std::ranges::all_of(comma_separated(asked), has);
+      return std::ranges::all_of(parts_of(asked, ','), has);
     });
   }
 
@@ -373,7 +311,6 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     }
     if (complete_point_ && (!completes_arm_ || completes_arm_(draft.arm->name)))
       complete(root, complete_point_(root));
-    move_keys(root, moved_scenario_keys(), report);
     put_references(root, draft, report);
     return root;
   }
@@ -383,7 +320,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     const Value root = document(draft, report);
     Scenario scenario =
         read_scenario(root, {.file = base_.string(), .directory = base_.parent_path()}, report);
-    for (const std::string& note : report.notes())
+    for (const std::string& note : notes_on_document(root))
       if (std::ranges::find(notes_, note) == notes_.end()) notes_.push_back(note);
     if (!names_itself(draft) && !draft.name_without_seed.empty()) {
       const bool keeps_name = draft.tunes.empty() && find_value(root, "name") != nullptr;

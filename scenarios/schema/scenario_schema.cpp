@@ -89,14 +89,7 @@ Format<Scenario> describe() {
             .doc = "training length, evaluation, logging, checkpoints and early stopping"})
       .add(&Scenario::output, table(output, {.section = true}),
            {.name = "output", .doc = "the result file and optional outputs"});
-  Format<Scenario> format = table(fields);
-  format.schema = [schema = format.schema] {
-    Table keys = schema();
-    for (const auto& [former, now] : moved_scenario_keys())
-      allow_former_path(keys, former.name, now);
-    return keys;
-  };
-  return format;
+  return table(fields);
 }
 
 }  // namespace
@@ -105,11 +98,6 @@ Format<Scenario> describe() {
 Format<Scenario> scenario_format() {
   static const Format<Scenario> kFormat = with_scripts(with_params(describe()));
   return kFormat;
-}
-
-const std::vector<MovedKey>& moved_scenario_keys() {
-  static const std::vector<MovedKey> kMoved = moved_keys(scenario_format().inner);
-  return kMoved;
 }
 
 namespace {
@@ -191,12 +179,10 @@ void keep_later(NetworkConfig& network, const Value& root) {
 
 }  // namespace
 
-void resolve_profiles(ClusterConfig& cluster, Report& report) {
-  std::vector<std::string> notes;
+void resolve_profiles(ClusterConfig& cluster) {
   for (DeviceChoice& device : cluster.device)
     if (const auto* name = std::get_if<std::string>(&device); name && sim::is_profile_path(*name))
-      device = sim::load_device(*name, notes);
-  report.add_notes(notes);
+      device = sim::load_device(*name);
   NetworkConfig& network = cluster.network;
   if (!network.link || !sim::is_profile_path(*network.link)) return;
   const sim::LinkProfile link = sim::load_link(*network.link);
@@ -377,8 +363,7 @@ Format<NetworkConfig> network() {
                "textbook ring; `butterfly`: all-to-all, as "
                "in hivemind; `hierarchical`: rings in, then between servers, or else regions; "
                "`fastest`: the fastest of all but `gloo`; `backend`, the default of scripts: "
-               "`nccl` or `gloo` for these backends, and otherwise `ring`",
-           .former = {{"algorithm.collective"}, {"phase.*.algorithm.collective"}}})
+               "`nccl` or `gloo` for these backends, and otherwise `ring`"})
       .add(&NetworkConfig::bucket, or_auto(bytes()),
            {.name = "bucket",
             .doc =

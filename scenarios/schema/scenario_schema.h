@@ -25,15 +25,12 @@ description::Format<Scenario> with_params(const description::Format<Scenario>& o
 /// Extends the format of scenarios to those with [script], which have only some of the other keys.
 description::Format<Scenario> with_scripts(const description::Format<Scenario>& training);
 description::Format<Scenario> scenario_format();
-/// Returns the keys that belonged to another table in earlier versions.
-const std::vector<description::MovedKey>& moved_scenario_keys();
 
 // Resolution of keys that depend on others: epochs or steps, a link profile or explicit latency and
 // bandwidth, the end of the last phase, and the contents of profile files.
 
-/// Replaces the paths of profile files with their contents, and adds any notes to `report`. The
-/// files must have been validated.
-void resolve_profiles(ClusterConfig& cluster, description::Report& report);
+/// Replaces the paths of profile files with their contents. The files must have been validated.
+void resolve_profiles(ClusterConfig& cluster);
 
 /// Resolves mutually exclusive keys: `epochs` or `steps`, `link` or `latency` and `bandwidth`,
 /// `until` or `until_epoch`. An override of one alternative replaces the other one in the file. By
@@ -45,5 +42,7 @@ void resolve_alternatives(Scenario& scenario, const description::Value& root);
 /// Throws one InputError with the problems already in `report` and those found here.
 Scenario read_scenario(const description::Value& root, const Origin& origin,
                        description::Report& report);
+/// Returns a note for each key that has no effect because others replace it.
+std::vector<std::string> notes_on_document(const description::Value& root);
 
 }  // namespace consim::scenarios

@@ -29,9 +29,7 @@ description::Format<MixingScale> MixingScale::format() {
                "epoch from which γ follows the learning rate: γ is 1 before it, and then `minimum` "
                "+ (1 − `minimum`) (learning rate / learning rate at this epoch)^`power`"})
       .add(&MixingScale::least, number({.least = 0, .most = 1}),
-           {.name = "minimum",
-            .doc = "value of γ at a learning rate of 0",
-            .former = {spelled("least")}})
+           {.name = "minimum", .doc = "value of γ at a learning rate of 0"})
       .add(&MixingScale::power, number({.least = 0, .most = 100}),
            {.name = "power", .doc = "exponent with which γ follows the learning rate"});
   return table(fields, {.section = false, .shorthand = "value"});

@@ -174,10 +174,21 @@ def live_steps(output):
         return file["steps/step"][:min(len(column) for column in columns)]
 
 
+# The changelog's upgrade steps for the scenario files that users wrote. What a program stored stays as it is.
+UPGRADE_STEPS = {
+    "f06fbfa": {"controlled.toml": (', collective = "ring" }', ' }\n[cluster.network]\ncollective = "ring"')},
+    "checkpoints-ddd03a7": {"outages.toml": ("lasting =", "duration =")},
+}
+
+
 def unpack_released(revision, folder):
     """The new folder FOLDER/REVISION with what a released program stored, described in tests/released/README.md."""
     with tarfile.open(SCENARIOS.parent / "tests" / "released" / f"{revision}.tar.xz") as archive:
         archive.extractall(folder)
+    for name, (former, now) in UPGRADE_STEPS.get(revision, {}).items():
+        file = pathlib.Path(folder) / revision / name
+        assert former in file.read_text(), file
+        file.write_text(file.read_text().replace(former, now))
     return pathlib.Path(folder) / revision
 
 

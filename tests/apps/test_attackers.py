@@ -74,11 +74,11 @@ class Attackers(program.ProgramTest):
         plain, start = x[EVIL], self.result("start", "optimizer.learning_rate=0") and self.sent("start", EVIL)
         others = self.models(self.result("still", APART, "run.steps=1"))[0][HONEST]
         expected = {
-            "flipped_signs',scale=2": -2 * plain,
-            "old": start,
-            "copied": others[0],
-            "a_little',deviations=1.5": others.mean(axis=0) - 1.5 * others.std(axis=0),
-            "inner_product',scale=0.3": -0.3 * others.mean(axis=0),
+            "sign_flipping',scale=2": -2 * plain,
+            "stale": start,
+            "mimic": others[0],
+            "alie',z=1.5": others.mean(axis=0) - 1.5 * others.std(axis=0),
+            "ipm',scale=0.3": -0.3 * others.mean(axis=0),
         }
         for kind, wanted in expected.items():
             with self.subTest(kind):
@@ -95,7 +95,7 @@ class Attackers(program.ProgramTest):
     def test_noise_is_normal_and_the_same_for_all(self):
         more = ["workload.dimension=20000", "output.messages=[{from=2,to=0},{from=2,to=1}]"]
         self.result("plain", *more)
-        self.result("noise", "cluster.attackers={kind='noise',deviation=3,nodes=[2]}", *more)
+        self.result("noise", "cluster.attackers={kind='noise',std=3,nodes=[2]}", *more)
         noise = self.sent("noise", EVIL) - self.sent("plain", EVIL)
         # Standard errors are 3/√20000 = 0.02 of the mean and 0.015 of the deviation: five of each.
         self.assertAlmostEqual(noise.mean(), 0, delta=0.11)
@@ -108,7 +108,7 @@ class Attackers(program.ProgramTest):
         still = ["optimizer.learning_rate=0", "run.steps=1"]
         start, _, _ = self.models(self.result("start", APART, *still))
         low, high = start[HONEST].min(axis=0), start[HONEST].max(axis=0)
-        attack = f"cluster.attackers={{kind='flipped_signs',scale=1000,nodes=[{EVIL}]}}"
+        attack = f"cluster.attackers={{kind='sign_flipping',scale=1000,nodes=[{EVIL}]}}"
         inside = []
         for kind in ("robust_dsgd", "dsgd"):
             x, mean, _ = self.models(self.result(kind, attack, f"algorithm.kind={kind}", *still))
@@ -118,7 +118,7 @@ class Attackers(program.ProgramTest):
 
     def test_of_models_in_pieces_only_these_are_recorded(self):
         self.result("whole", "run.steps=1")
-        self.result("pieces", "algorithm={kind='shatter',pieces=2,random_fragments=false}", "run.steps=1")
+        self.result("pieces", "algorithm={kind='shatter',fragments=2,random_fragments=false}", "run.steps=1")
         for number, part in ((0, slice(0, 2)), (1, slice(2, 4))):
             found = numpy.load(self.folder / "pieces.messages" / "3-0" / f"000000-{number}.npy")[0]
             numpy.testing.assert_array_equal(found, self.sent("whole", 3)[part])
@@ -132,12 +132,12 @@ class Attackers(program.ProgramTest):
 
         plain = sent("plain")
         self.assertTrue((plain != 0).all())
-        for kind in ("flipped_signs", "noise", "old", "copied", "a_little", "inner_product"):
+        for kind in ("sign_flipping", "noise", "stale", "mimic", "alie", "ipm"):
             with self.subTest(kind):
                 found = sent("attack", f"cluster.attackers={{kind='{kind}',nodes=[{EVIL}]}}")
-                if kind == "flipped_signs":
+                if kind == "sign_flipping":
                     numpy.testing.assert_array_equal(found, -plain)
-                self.assertEqual((found[1] == plain[1]).all(), kind == "old")  # which is of x alone
+                self.assertEqual((found[1] == plain[1]).all(), kind == "stale")  # which is of x alone
 
     def test_without_attackers_it_is_the_plain_run(self):
         hashes = [
@@ -150,7 +150,7 @@ class Attackers(program.ProgramTest):
         x, y = draw.normal(size=(64, 5)).astype("float32"), draw.integers(0, 3, 64)
         found = []
         for name, labels, more in (
-            ("attacked", y, ["--set", "cluster.attackers={kind='flipped_labels',nodes=[1]}"]),
+            ("attacked", y, ["--set", "cluster.attackers={kind='label_flipping',nodes=[1]}"]),
             ("wrong", 2 - y, []),
         ):
             numpy.savez(self.folder / f"{name}.npz", x_train=x, y_train=labels, x_test=x, y_test=y)
@@ -223,7 +223,7 @@ output = {{ models = "all" }}
         for setting, says in (
             ("cluster.attackers={kind='noise',nodes=[6]}", "there is no node 6"),
             ("cluster.attackers={kind='noise',nodes=[0,1,2,3,4,5]}", "all nodes are Byzantine"),
-            ("cluster.attackers={kind='flipped_labels'}", "a quadratic objective has none"),
+            ("cluster.attackers={kind='label_flipping'}", "a quadratic objective has none"),
             ("cluster.attackers={kind='noise',fraction=0.05}", "0.05 of 6 nodes rounds to no node"),
             ("output.messages=[{from=1,to=9}]", "there is no node 9"),
         ):

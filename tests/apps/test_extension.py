@@ -25,7 +25,7 @@ SETTINGS = {
     "quorum": [STRAGGLER, 'algorithm={ kind = "allreduce", quorum = 0.75 }'],
     "control": ['algorithm.control={ kind = "adaptive", fraction = 0.7 }'],
     "phases": ['phase=[{ until_epoch = 2, algorithm = { kind = "allreduce" } }, {}]'],
-    "churn": ['cluster.members={ kind = "given", list = [{ node = 1, from = 50 }, { node = 4, until = 46 }] }'],
+    "churn": ['cluster.members={ kind = "scheduled", list = [{ node = 1, from = 50 }, { node = 4, until = 46 }] }'],
 }
 OBSTACLES = {
     "cosine": ["optimizer.learning_rate.schedule=cosine"],

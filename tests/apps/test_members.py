@@ -7,7 +7,7 @@ import program
 from program import h5py, numpy
 
 STEPS = program.TIMED_STEPS
-LATE = "cluster.members={kind='given',list=[{node=5,from=8},{node=0,until=12}]}"
+LATE = "cluster.members={kind='scheduled',list=[{node=5,from=8},{node=0,until=12}]}"
 
 
 class Members(program.ProgramTest):
@@ -48,7 +48,7 @@ class Members(program.ProgramTest):
     def test_dropped_links_preserve_the_mean_of_the_members(self):
         """The newcomer copies node 0 in step 1, after which gossip is doubly stochastic on six nodes."""
         still = ("optimizer.learning_rate=0", "cluster.network.loss={kind='links',probability=0.5}")
-        late = "cluster.members={kind='given',list=[{node=5,from=1}]}"
+        late = "cluster.members={kind='scheduled',list=[{node=5,from=1}]}"
         first = self.result(*still, late, "run.steps=1")["x"]
         mean = first[[0, 1, 2, 3, 4, 0]].mean(axis=0)
         # Some dozen roundings of numbers of size 1.
@@ -76,7 +76,7 @@ class Members(program.ProgramTest):
 
     def test_with_momentum_that_all_share_newcomers_stay_with_the_others(self):
         for kind in ("diloco", "slowmo", "streaming_diloco"):
-            keys = "parts=1,delay=0," if kind == "streaming_diloco" else "base='local_sgd'," if kind == "slowmo" else ""
+            keys = "fragments=1,delay=0," if kind == "streaming_diloco" else "base='local_sgd'," if kind == "slowmo" else ""
             found = self.result(LATE, f"algorithm={{{keys}kind='{kind}',period=4}}")
             with self.subTest(kind):
                 numpy.testing.assert_array_equal(found["x"][2:], numpy.tile(found["x"][1], (4, 1)))
@@ -88,7 +88,7 @@ class Members(program.ProgramTest):
 
     def test_others_may_go_on_before_a_slow_node_has_left(self):
         found = self.result(
-            "cluster.members={kind='given',list=[{node=2,until=8}]}",
+            "cluster.members={kind='scheduled',list=[{node=2,until=8}]}",
             "cluster.stragglers={kind='nodes',slow={2=5}}",
             "algorithm={kind='local_sgd',period=10}",
         )
@@ -98,8 +98,8 @@ class Members(program.ProgramTest):
         scenario = self.scenario(program.TIMED)
         for settings, says in (
             ([LATE, "algorithm.kind=ad_psgd"], "the algorithm is asynchronous"),
-            (["cluster.members={kind='given',list=[{node=6,from=1}]}"], "there is no node 6"),
-            (["cluster.members={kind='given',list=[{node=1,from=5,until=5}]}"], "after `from`"),
+            (["cluster.members={kind='scheduled',list=[{node=6,from=1}]}"], "there is no node 6"),
+            (["cluster.members={kind='scheduled',list=[{node=1,from=5,until=5}]}"], "after `from`"),
             ([LATE, "cluster.attackers={kind='noise',nodes=[1,2,3,4,5]}"], "no honest node is a member in step 12"),
             (["cluster.members={kind='random',late=0.5,leaving=0.5}"], "no node takes part in the whole run"),
         ):

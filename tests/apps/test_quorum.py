@@ -51,7 +51,7 @@ class Quorum(program.ProgramTest):
         self.assertAlmostEqual(found["seconds"], plain["seconds"], places=9)
 
     def test_nobody_waits_for_a_node_that_is_away(self):
-        away = "cluster.outages={kind='given',list=[{node=4,from='35 ms',to='0.15 s'}]}"
+        away = "cluster.outages={kind='scheduled',list=[{node=4,from='35 ms',to='0.15 s'}]}"
         nobody = "cluster.stragglers={kind='none'}"
         there = self.result("kind='allreduce'", nobody, words=["--overwrite"])
         found = self.result("kind='allreduce',quorum=0.8", nobody, away, words=["--overwrite"])
@@ -98,7 +98,7 @@ class Quorum(program.ProgramTest):
 
     def test_steps_that_are_given_up_count_as_far_as_they_came(self):
         # Node 2 computes until it is away, and the others take four steps and averages.
-        away = "cluster.outages={kind='given',list=[{node=2,from='25 ms',to='3 s'}]}"
+        away = "cluster.outages={kind='scheduled',list=[{node=2,from='25 ms',to='3 s'}]}"
         found = self.result("kind='allreduce',quorum=0.8", away, "run.steps=4", words=["--overwrite"])
         self.assertLess(found["seconds"], 0.2)
         self.assertAlmostEqual(found["compute"][2], 0.025, places=9)
@@ -107,7 +107,7 @@ class Quorum(program.ProgramTest):
         phases = "phase=[{until=0.5,algorithm={kind='dsgd'}},{algorithm={kind='allreduce',quorum=0.5}}]"
         found = self.result("kind='dsgd'", phases, "topology.family=ring", words=["--overwrite"])
         self.assertEqual(list(found["steps"]), [STEPS] * 6)
-        late = "cluster.members={kind='given',list=[{node=5,until=10}]}"
+        late = "cluster.members={kind='scheduled',list=[{node=5,until=10}]}"
         found = self.result("kind='local_sgd',exact=true,period=4,quorum=0.8", late, words=["--overwrite"])
         self.assertEqual(list(found["steps"]), [STEPS] * 5 + [10])
 

@@ -59,12 +59,8 @@ class Algorithms(program.ProgramTest):
         section = FORMULAS.split("\n## Compression\n")[1].partition("\n## ")[0]
         self.assertEqual(re.findall(r"(?m)^\| `(\w+)`", section), kinds)
 
-    def test_the_text_names_no_headers_and_no_former_keys(self) -> None:
+    def test_the_text_names_no_headers(self) -> None:
         self.assertEqual(re.findall(r"\w+\.h\b", re.sub(r"\]\(.*?\)", "", FORMULAS)), [])
-        table = (DOCS / "scenario.md").read_text(encoding="utf-8").partition("## Former names")[2]
-        former = re.findall(r'(?m)^\| `algorithm\.[^`]*?(\w+)"?` ', table)
-        self.assertIn("cosine_top_k", former)
-        self.assertEqual([name for name in former if re.search(rf'[`".]{name}[`" ]', FORMULAS)], [])
 
 
 if __name__ == "__main__":

@@ -164,6 +164,48 @@ class Released(program.ProgramTest):
         self.assertNotAlmostEqual(first["new"], last, delta=1e-5)
 
 
+class RenamedAxes(program.ProgramTest):
+    """A sweep over a value and a key whose names have changed since."""
+
+    BASE = """
+        topology = { family = "ring", nodes = 4 }
+        workload.dataset = "quadratic"
+        cluster.attackers.nodes = [1]
+        algorithm.kind = "shatter"
+        run.steps = 4
+    """
+
+    def batch(self, seeds, fragments):
+        axes = f"cluster.attackers.kind = ['alie', 'ipm']\nalgorithm.fragments = {fragments}\nseed = {seeds}\n"
+        (self.folder / "sweep.toml").write_text(f"base = 'base.toml'\n[axes]\n{axes}")
+        self.run_ok("batch", self.folder / "sweep.toml", "-o", self.folder / "out")
+        return {path.name: path.read_bytes() for path in (self.folder / "out").glob("*.h5")}
+
+    def table(self):
+        return self.run_ok("table", self.folder / "out", "--value", "train_loss", "--format", "csv").stdout
+
+    def test_the_upgraded_sweep_extends_its_folder_and_tables_have_all_rows(self):
+        def as_formerly(text):
+            return re.sub(r"\bfragments\b", "pieces", text.replace("alie", "a_little"))
+
+        (self.folder / "base.toml").write_text(self.BASE)
+        names, table = self.batch([1], [2]), self.table()
+        for name in names:
+            with h5py.File(self.folder / "out" / name, "r+") as file:
+                text = file.pop("scenario")[()].decode()
+                file["scenario"] = numpy.bytes_(as_formerly(text).encode())
+            (self.folder / "out" / name).rename(self.folder / "out" / as_formerly(name))
+        before = {path.name: path.read_bytes() for path in (self.folder / "out").glob("*.h5")}
+        self.assertIn("kind=a_little,pieces=2,seed=1.h5", before)
+        self.assertEqual(self.table(), table)
+
+        after = self.batch([1, 2], [2, 3])
+        self.assertEqual(len(after), 8)
+        self.assertTrue(before.items() <= after.items())
+        rows = {row["row"]: row["runs"] for row in csv.DictReader(self.table().splitlines())}
+        self.assertEqual(rows, {f"{kind}, fragments={count}": "2" for kind in ("alie", "ipm") for count in (2, 3)})
+
+
 class PausedBy5e45d5a9(program.ProgramTest):
     """tests/python/test_released.py has the runs of custom models."""
 

@@ -14,7 +14,7 @@ ALGORITHMS = {
     "event_triggered": ["--set", "algorithm.kind=event_triggered", "--set", "algorithm.threshold=0.3"],
     "disordered": [
         "--set",
-        'cluster.outages={ kind = "random", every = "50 ms", lasting = "20 ms" }',
+        'cluster.outages={ kind = "random", every = "50 ms", duration = "20 ms" }',
         "--set",
         'cluster.network.loss={ kind = "messages", probability = 0.1, timeout = "1 ms" }',
         "--set",
@@ -22,7 +22,7 @@ ALGORITHMS = {
     ],
     "disordered_flows": [
         "--set",
-        'cluster.outages={ kind = "random", every = "50 ms", lasting = "20 ms" }',
+        'cluster.outages={ kind = "random", every = "50 ms", duration = "20 ms" }',
         "--set",
         "cluster.network.sharing=flows",
         "--set",

@@ -13,7 +13,7 @@ LONG = TRACED.replace("epochs = 4", "epochs = 10")  # with checkpoints
 ALGORITHMS = {"dsgd": [], "allreduce": ["--set", "algorithm.kind=allreduce"],
               "nic": ["--set", "cluster.network.sharing=nic", "--set", "topology.family=star"],
               "asynchronous": ["--set", "algorithm.kind=ad_psgd", "--set", "optimizer.momentum=0"],
-              "outages": ["--set", 'cluster.outages={ kind = "random", every = "50 ms", lasting = "20 ms" }'],
+              "outages": ["--set", 'cluster.outages={ kind = "random", every = "50 ms", duration = "20 ms" }'],
               # The nodes average while they compute.
               "overlapped": ["--set", "algorithm.order=combine_then_adapt", "--set", "algorithm.control.kind=target",
                              "--set", "algorithm.control.distance=1"]}

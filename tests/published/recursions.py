@@ -304,7 +304,7 @@ def demo(p, decay, compression):
     cosines[0] /= np.sqrt(2)
     for rate in p.rates:
         momentum = decay * momentum + rate * p.curvature * (x - p.minima)
-        sent = largest(momentum @ cosines.T, compression["kept"]) @ cosines
+        sent = largest(momentum @ cosines.T, compression["k"]) @ cosines
         momentum = momentum - sent
         x = (1 - rate * p.weight_decay) * x - rate * np.sign(mean(sent))
         yield x
@@ -395,7 +395,7 @@ def sparseloco(p, period, outer_learning_rate, decay, compression, average_over=
         yield x
 
 
-def streaming_diloco(p, period, outer_learning_rate, outer_momentum, parts, delay, kept):
+def streaming_diloco(p, period, outer_learning_rate, outer_momentum, fragments, delay, local_weight):
     """Each part has a mean on its way for `delay` steps, and at the end all that are left are taken."""
     x = anchor = mean(p.start)
     velocity, step, under_way = 0 * x, p.directions(), []
@@ -404,7 +404,7 @@ def streaming_diloco(p, period, outer_learning_rate, outer_momentum, parts, dela
         if t % period == 0:
             moved = mean(anchor - x)
             part = np.zeros_like(x, dtype=bool)
-            part[:, columns_of(x, parts)[(t // period - 1) % parts]] = True
+            part[:, columns_of(x, fragments)[(t // period - 1) % fragments]] = True
             under_way.append((t + delay, part, moved))
         while under_way and (t >= under_way[0][0] or t == len(p.rates)):
             _, part, moved = under_way.pop(0)
@@ -412,27 +412,27 @@ def streaming_diloco(p, period, outer_learning_rate, outer_momentum, parts, dela
             velocity = np.where(part, new, velocity)
             new = anchor - outer_learning_rate * (moved + outer_momentum * new)
             anchor = np.where(part, new, anchor)
-            x = np.where(part, kept * x + (1 - kept) * anchor if delay else anchor, x)
+            x = np.where(part, local_weight * x + (1 - local_weight) * anchor if delay else anchor, x)
         yield x
 
 
-def shatter(p, pieces, random_fragments=True):
+def shatter(p, fragments, random_fragments=True):
     x, step = p.start, p.directions()
     for t, rate in enumerate(p.rates):
         x = x - rate * step(p.gradient(x))
         graphs = itertools.islice(itertools.cycle(p.graphs), t, None)
-        for columns in fragments_of(p, pieces, random_fragments):
+        for columns in fragments_of(p, fragments, random_fragments):
             x[:, columns] = next(graphs) @ x[:, columns]
         yield x
 
 
-def fragments_of(p, pieces, are_random):
-    return [p.fragments == k for k in range(pieces)] if are_random else columns_of(p.start, pieces)
+def fragments_of(p, fragments, are_random):
+    return [p.fragments == k for k in range(fragments)] if are_random else columns_of(p.start, fragments)
 
 
-def columns_of(x, pieces):
-    ends = [k * x.shape[1] // pieces for k in range(pieces + 1)]
-    return [slice(*ends[k : k + 2]) for k in range(pieces)]
+def columns_of(x, fragments):
+    ends = [k * x.shape[1] // fragments for k in range(fragments + 1)]
+    return [slice(*ends[k : k + 2]) for k in range(fragments)]
 
 
 def gasloc(p, period, outer_learning_rate, outer_momentum):
@@ -549,9 +549,9 @@ class GossipLearning(Replay):
 class DivShare(Replay):
     """Each piece is averaged with the latest ones that have come from other nodes since the last step."""
 
-    def __init__(self, p, pieces, random_fragments=True, **_):
+    def __init__(self, p, fragments, random_fragments=True, **_):
         super().__init__(p)
-        self.columns, self.sent, self.came = fragments_of(p, pieces, random_fragments), {}, {}
+        self.columns, self.sent, self.came = fragments_of(p, fragments, random_fragments), {}, {}
 
     def offer(self, node, other, step):
         self.sent[node, step] = self.x[node].copy()
@@ -569,11 +569,11 @@ class DivShare(Replay):
 class DecoupledDiLoCo(Replay):
     """The mean of what those nodes have moved that have joined, weighted by their steps since they joined the last."""
 
-    def __init__(self, p, period, outer_learning_rate, outer_momentum, parts, kept, quorum, radial_average=True):
+    def __init__(self, p, period, outer_learning_rate, outer_momentum, fragments, local_weight, quorum, radial_average=True):
         super().__init__(p)
         self.is_radial = radial_average
-        self.rate, self.momentum, self.kept = outer_learning_rate, outer_momentum, kept
-        self.columns = columns_of(p.start, parts)
+        self.rate, self.momentum, self.local_weight = outer_learning_rate, outer_momentum, local_weight
+        self.columns = columns_of(p.start, fragments)
         self.anchor, self.velocities = mean(p.start), np.zeros_like(p.start)
         self.joined, self.last = {}, [0] * len(p.start)
 
@@ -596,5 +596,5 @@ class DecoupledDiLoCo(Replay):
             moved *= np.average(norms[:, 0], weights=weights) / np.linalg.norm(moved)
         velocity = self.velocities[node, columns] = self.momentum * self.velocities[node, columns] + moved
         self.anchor[node, columns] -= self.rate * (moved + self.momentum * velocity)
-        new = self.kept * self.x[node, columns] + (1 - self.kept) * self.anchor[node, columns]
+        new = self.local_weight * self.x[node, columns] + (1 - self.local_weight) * self.anchor[node, columns]
         self.x[node, columns] = new

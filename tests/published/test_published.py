@@ -76,8 +76,8 @@ DPA = {"average_from": 0.5, "average_to": 0.1, "ahead_from": 0.9, "ahead_to": 0.
 OUTER = {"period": 4, "outer_learning_rate": 0.7, "outer_momentum": 0.9}
 CHUNKS = {"kind": "chunked_top_k", "fraction": 0.6, "two_bits": True}
 SLOW = {"period": 4, "slow_learning_rate": 0.8, "slow_momentum": 0.5}
-STREAM = {"parts": 2, "delay": 3, "kept": 0.4, **OUTER, "period": 2}
-READY = {**OUTER, "period": 2, "parts": 2, "kept": 0.4, "quorum": 0.5}
+STREAM = {"fragments": 2, "delay": 3, "local_weight": 0.4, **OUTER, "period": 2}
+READY = {**OUTER, "period": 2, "fragments": 2, "local_weight": 0.4, "quorum": 0.5}
 SPARSE = {"period": 4, "outer_learning_rate": 0.8, "decay": 0.9, "compression": CHUNKS}
 FIRST, LAST = {"order": "combine_then_adapt"}, {"order": "combine_then_compute"}
 ALONE = FIXED + ONCE + PHASES
@@ -114,7 +114,7 @@ ALGORITHMS = [
     Algorithm("event_triggered", by.event_triggered, threshold=3, per_learning_rate=True, refuses=FIXED + ONCE),
     Algorithm("power_gossip", by.dsgd, refuses=FIXED + ONCE),  # which it is here: a vector is sent whole
     Algorithm("deepsqueeze", by.deepsqueeze, **TOP_2, refuses=ONCE),
-    Algorithm("demo", by.demo, decay=0.9, compression={"kept": 2}, graph=COMPLETE, refuses=OWN + FIXED + ONCE),
+    Algorithm("demo", by.demo, decay=0.9, compression={"k": 2}, graph=COMPLETE, refuses=OWN + FIXED + ONCE),
     Algorithm("robust_dsgd", by.trimmed_mean, refuses=ONCE),
     Algorithm("slowmo", by.slowmo, **SLOW),
     Algorithm("fedavg", by.fedavg, period=4, refuses=ONCE),
@@ -127,14 +127,14 @@ ALGORITHMS = [
     Algorithm("sparseloco", by.sparseloco, **SPARSE, graph=COMPLETE, average_over="nodes", refuses=FIXED + ONCE),
     Algorithm("streaming_diloco", by.streaming_diloco, **STREAM, refuses=ONCE),
     Algorithm("streaming_diloco", by.streaming_diloco, **{**STREAM, "delay": 0}, refuses=ONCE),
-    Algorithm("shatter", by.shatter, pieces=3, refuses=ONCE),
-    Algorithm("shatter", by.shatter, pieces=3, random_fragments=False, refuses=ONCE),
+    Algorithm("shatter", by.shatter, fragments=3, refuses=ONCE),
+    Algorithm("shatter", by.shatter, fragments=3, random_fragments=False, refuses=ONCE),
     Algorithm("ad_psgd", by.AdPsgd, refuses=ALONE),
     Algorithm("swift", by.Swift, period=1, refuses=ALONE),
     Algorithm("swift", by.Swift, period=3, refuses=ALONE),
     Algorithm("gossip_learning", by.GossipLearning, refuses=ALONE),
-    Algorithm("divshare", by.DivShare, pieces=3, refuses=ALONE),
-    Algorithm("divshare", by.DivShare, pieces=3, copies=1, random_fragments=False, drop_stale=False, refuses=ALONE),
+    Algorithm("divshare", by.DivShare, fragments=3, refuses=ALONE),
+    Algorithm("divshare", by.DivShare, fragments=3, copies=1, random_fragments=False, drop_stale=False, refuses=ALONE),
     Algorithm("decoupled_diloco", by.DecoupledDiLoCo, **READY, refuses=ALONE),
     Algorithm("decoupled_diloco", by.DecoupledDiLoCo, **READY, radial_average=False, refuses=ALONE),
 ]
@@ -152,10 +152,10 @@ LIMITS = {
         Algorithm("diloco", by.diloco, **OUTER, outer_nesterov=False, graph=TWO),
     ),
     "one part, for which the nodes wait": (
-        Algorithm("streaming_diloco", by.streaming_diloco, **OUTER, parts=1, delay=0, kept=0.4),
+        Algorithm("streaming_diloco", by.streaming_diloco, **OUTER, fragments=1, delay=0, local_weight=0.4),
         Algorithm("diloco", by.diloco, **OUTER),
     ),
-    "all pieces go to the same neighbours": (Algorithm("shatter", by.shatter, pieces=3), Algorithm("dsgd", by.dsgd)),
+    "all pieces go to the same neighbours": (Algorithm("shatter", by.shatter, fragments=3), Algorithm("dsgd", by.dsgd)),
     "one group has all nodes": (
         Algorithm("local_sgd", by.local_sgd, period=4, graph=('family = "base"\nnodes = 6\ndegree = 5', None)),
         Algorithm("local_sgd", by.local_sgd, period=4, exact=True),
@@ -180,7 +180,7 @@ SITUATIONS = {
 
 
 # Node 5 comes with step 4, and node 0 leaves with step 8.
-MEMBERS = 'members = { kind = "given", list = [{ node = 5, from = 4 }, { node = 0, until = 8 }] }'
+MEMBERS = 'members = { kind = "scheduled", list = [{ node = 5, from = 4 }, { node = 0, until = 8 }] }'
 STAYS = [(0, 4, [0, 1, 2, 3, 4]), (4, 8, [0, 1, 2, 3, 4, 5]), (8, STEPS, [1, 2, 3, 4, 5])]
 AMONG = {  # W of so many nodes
     RING[0]: lambda n: [ring(n)],

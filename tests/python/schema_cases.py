@@ -174,6 +174,5 @@ class Cases:
                 ):
                     yield Case(own, f"{path}.{name}", changed(inside, {path: present}), [inside])
             for name, key in keys.items():
-                is_former_name = key.get("deprecated", False)  # it is renamed before the scenario is read
-                if not is_former_name and self._is_new(path, name, key, own if path in TRIED_FOR_EACH_KIND else ""):
+                if self._is_new(path, name, key, own if path in TRIED_FOR_EACH_KIND else ""):
                     yield from self._of_key(key, f"{own}.{name}", inside)

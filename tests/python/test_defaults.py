@@ -94,7 +94,7 @@ def test_allreduce_is_ddp_with_adam_and_clipping(first_half_only):
     assert_has_state(train(model, shards, optimizer=keys, **tables), dict(plain.named_parameters()))
 
 
-LATE = {"members": {"kind": "given", "list": [{"node": 3, "from": 6}]}}
+LATE = {"members": {"kind": "scheduled", "list": [{"node": 3, "from": 6}]}}
 AFTER_GOSSIP = [{"until": 0.3, "algorithm": {"kind": "dsgd"}}, {"algorithm": {"kind": "allreduce"}}]
 
 

@@ -210,7 +210,7 @@ class Training(unittest.TestCase):
             return time.perf_counter()
 
         slow = {"kind": "nodes", "slow": {"1": 3}}
-        outage = {"kind": "given", "list": [{"node": 2, "from": "10 ms", "to": "1010 ms"}]}
+        outage = {"kind": "scheduled", "list": [{"node": 2, "from": "10 ms", "to": "1010 ms"}]}
         found = returned(body, nodes=3, cluster__stragglers=slow, cluster__outages=outage)
         assert_allclose(found, [2 * STEP, 6 * STEP, 2 * STEP + 1], atol=TICKS)
 

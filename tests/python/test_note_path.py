@@ -125,14 +125,15 @@ class Notes(InFolder):
         self.assertEqual(result.notes, [note])
         self.assertEqual(consim.open_result(self.folder / "a.pilot-0.h5").notes, [note])
 
-    def test_former_names_of_keys_are_mentioned(self):
-        former = {**SCENARIO, "algorithm": {"kind": "allreduce", "collective": "halving_doubling"}}
-        file = self.file_of(former)
+    def test_a_replaced_link_is_mentioned(self):
+        scenario = {**SCENARIO, "cluster": {"network": {"link": "wan", "latency": "1 ms", "bandwidth": "1 GB/s"}}}
+        file = self.file_of(scenario)
         with recorded() as caught:
-            consim.run(former)
+            consim.run(scenario)
             consim.run(file)
         [of_file] = notes_of_command("run", file, "-o", self.folder / "a.h5")
-        self.assertEqual(texts(caught), ["algorithm.collective is now called cluster.network.collective", of_file])
+        self.assertIn("cluster.network.link has no effect", of_file)
+        self.assertEqual(texts(caught), [of_file, of_file])
 
 
 class Options(InFolder):

@@ -128,7 +128,7 @@ class Measures(InFolder):
             self.assertTrue(torch.equal(model(torch.stack([source, shifted], 1))[..., 1:].argmax(2) + 1, text))
 
     def test_flipped_labels_agree(self) -> None:
-        given = scenario(RESNET, epochs=2, cluster={"attackers": {"kind": "flipped_labels", "nodes": [1]}})
+        given = scenario(RESNET, epochs=2, cluster={"attackers": {"kind": "label_flipping", "nodes": [1]}})
         found, expected = self.both(given)
         self.assert_close(found.steps.train_loss, expected.steps.train_loss)
         honest = consim.run(scenario(RESNET, epochs=2), threads=1)

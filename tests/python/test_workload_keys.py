@@ -138,7 +138,7 @@ class Samples(unittest.TestCase):
             trained, evaluated, _ = observe(
                 {
                     "workload.partition": {"kind": "file", "file": f"{folder}/owners.npy"},
-                    "cluster.attackers": {"kind": "flipped_labels", "nodes": [1, 3]},
+                    "cluster.attackers": {"kind": "label_flipping", "nodes": [1, 3]},
                     "run.train_samples_evaluated": SAMPLES,
                 }
             )

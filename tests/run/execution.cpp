@@ -127,7 +127,7 @@ struct Setting {
 std::ostream& operator<<(std::ostream& out, const Setting& setting) { return out << setting.name; }
 
 const Overrides kOutages = {
-    "cluster.outages={ kind = \"random\", every = \"50 ms\", lasting = \"20 ms\" }"};
+    "cluster.outages={ kind = \"random\", every = \"50 ms\", duration = \"20 ms\" }"};
 
 const Setting kSettings[] = {
     {"augmented pictures", {"workload.augment=true"}},

@@ -222,13 +222,6 @@ BOOST_AUTO_TEST_CASE(an_override_replaces_what_the_file_and_its_arms_set) {
     return std::string(error.what()) ==
            "--set[2]:1:1: seed: is an axis of the sweep; use --only to select some of its values";
   });
-  const Files former("[axes]\ncluster.network.collective = ['ring', 'halving_doubling']\n");
-  request.file = former.folder.path() / "s.toml";
-  request.overrides = {"algorithm.collective=ring"};
-  BOOST_CHECK_EXCEPTION(load_sweep(request), base::InputError, [](const base::InputError& error) {
-    return std::string(error.what()).find("is an axis of the sweep") != std::string::npos;
-  });
-  request.file = files.folder.path() / "s.toml";
   request.overrides = {"topology.nodes=none"};
   BOOST_CHECK_EXCEPTION(load_sweep(request), base::InputError, [](const base::InputError& error) {
     return std::string(error.what()).starts_with("--set[1]:1:16: topology.nodes: ");

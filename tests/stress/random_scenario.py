@@ -34,8 +34,8 @@ NETWORKS = [
     '{ link = "aws-tcp-25g", sharing = "flows", fabric = { kind = "fat_tree", hosts_per_switch = 3, oversubscription = 2.0 } }',
     '{ latency = "30 us", bandwidth = "10 Gbit/s" }', '{ latency = "0 s", bandwidth = "1 Gbit/s", sharing = "none" }',
 ]
-OUTAGES = ['{ kind = "none" }', '{ kind = "random", every = "100 ms", lasting = "30 ms" }',
-           '{ kind = "given", list = [{ node = 1, from = "10 ms", to = "40 ms" }] }']
+OUTAGES = ['{ kind = "none" }', '{ kind = "random", every = "100 ms", duration = "30 ms" }',
+           '{ kind = "scheduled", list = [{ node = 1, from = "10 ms", to = "40 ms" }] }']
 LOSSES = ['{ probability = 0.0 }', '{ probability = 0.1, timeout = "2 ms" }']
 PARTITIONS = [
     '{ kind = "iid" }', '{ kind = "iid", reshuffled = false }', '{ kind = "dirichlet", alpha = 0.5 }',
@@ -74,7 +74,7 @@ def algorithm(draw):
     if draw.random() < 0.3:
         return f"{{ {draw.choice(RULES)}, gossip_rounds = {draw.randint(1, 2)} }}"
     order = draw.choice(["adapt_then_combine", "combine_then_adapt", "combine_then_compute"])
-    scale = draw.choice(["1.0", "0.6", "{ from_epoch = 3, least = 0.3 }"])
+    scale = draw.choice(["1.0", "0.6", "{ from_epoch = 3, minimum = 0.3 }"])
     return f'{{ order = "{order}", gossip_rounds = {draw.randint(1, 3)}, mixing_scale = {scale} }}'
 
 

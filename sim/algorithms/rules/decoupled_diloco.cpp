@@ -13,12 +13,10 @@ description::Part<DecoupledDiLoCo::Config> DecoupledDiLoCo::Config::part() {
       outer_steps_with_momentum<Config>()
           .add(&Config::parts, integer<int>(1, 1000),
                {.name = "fragments",
-                .doc = "number of model fragments P, which are averaged in turn",
-                .former = {spelled("parts")}})
+                .doc = "number of model fragments P, which are averaged in turn"})
           .add(&Config::kept, number({.least = 0, .below = 1}),
                {.name = "local_weight",
-                .doc = "weight κ of a node's local parameters when it merges an average",
-                .former = {spelled("kept")}})
+                .doc = "weight κ of a node's local parameters when it merges an average"})
           .add(&Config::quorum, number({.above = 0, .most = 1}),
                {.name = "quorum", .doc = "fraction of the nodes that an average waits for"})
           .add(&Config::grace, duration(Zero::kAllowed),

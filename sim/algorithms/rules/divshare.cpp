@@ -10,9 +10,7 @@ description::Part<DivShare::Config> DivShare::Config::part() {
           "DivShare, asynchronous: nodes send each fragment of their models to random neighbors",
           Fields<Config>()
               .add(&Config::pieces, integer<int>(1, 1000),
-                   {.name = "fragments",
-                    .doc = "number of model fragments K",
-                    .former = {spelled("pieces")}})
+                   {.name = "fragments", .doc = "number of model fragments K"})
               .add(&Config::copies, or_auto(integer<int>(1, 1000)),
                    {.name = "copies",
                     .doc = "number of neighbors J that receive each fragment in a step; capped at "

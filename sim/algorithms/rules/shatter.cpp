@@ -17,9 +17,7 @@ description::Part<Shatter::Config> Shatter::Config::part() {
       "topologies that are resampled in each round",
       Fields<Config>()
           .add(&Config::pieces, integer<int>(1, 1000),
-               {.name = "fragments",
-                .doc = "number of model fragments K",
-                .former = {spelled("pieces")}})
+               {.name = "fragments", .doc = "number of model fragments K"})
           .add(&Config::random_fragments, flag(),
                {.name = "random_fragments",
                 .doc = "make each fragment a random subset of every tensor, as published, "

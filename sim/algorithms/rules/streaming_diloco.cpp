@@ -16,15 +16,13 @@ description::Part<StreamingDiLoCo::Config> StreamingDiLoCo::Config::part() {
           .add(&Config::parts, integer<int>(1, 1000),
                {.name = "fragments",
                 .doc =
-                    "number of model fragments P; each has an outer step every P × `period` steps",
-                .former = {spelled("parts")}})
+                    "number of model fragments P; each has an outer step every P × `period` steps"})
           .add(&Config::delay, integer<int>(0, 1'000'000),
                {.name = "delay",
                 .doc = "number of steps τ that overlap with an average; 0: the nodes wait for it"})
           .add(&Config::kept, number({.least = 0, .below = 1}),
                {.name = "local_weight",
-                .doc = "weight κ of a node's local parameters when it merges a delayed average",
-                .former = {spelled("kept")}})
+                .doc = "weight κ of a node's local parameters when it merges a delayed average"})
           .check([](Config& config, const Given& given) {
             const std::int64_t apart = std::int64_t{config.period} * config.parts;
             return config.delay == 0 || config.delay < apart ||

@@ -78,10 +78,7 @@ Part<RandomOutages> RandomOutages::part() {
                     .doc = "mean time from the end of an outage to the next one, at least 1 ms",
                     .required = true})
               .add(&RandomOutages::lasting, duration(Zero::kRefused),
-                   {.name = "duration",
-                    .doc = "mean duration of an outage",
-                    .required = true,
-                    .former = {spelled("lasting")}})
+                   {.name = "duration", .doc = "mean duration of an outage", .required = true})
               .check([](RandomOutages& outages, const Given& given) {
                 return outages.every >= kShortest ||
                        given.refuse("every", "found " + base::to_string(outages.every),
@@ -114,8 +111,7 @@ Part<GivenOutages> GivenOutages::part() {
                                  {.name = "list",
                                   .doc = "outages, each with a `node` and the times `from` and "
                                          "`to`, measured from the start of the run",
-                                  .required = true})}
-      .formerly("given");
+                                  .required = true})};
 }
 
 Outages::Outages(const OutageConfig& config, int nodes, std::uint64_t seed) : seed_(seed) {
@@ -236,8 +232,7 @@ Part<GivenMembers> GivenMembers::part() {
           &GivenMembers::list, list_of(table(membership_span_keys())),
           {.name = "list",
            .doc = "nodes, each with the steps `from` and `until` between which it takes part",
-           .required = true})}
-      .formerly("given");
+           .required = true})};
 }
 
 std::vector<MembershipSpan> stays_of(const MemberConfig& config, const RunSize& run) {

@@ -50,14 +50,9 @@ description::Fields<Device> Device::keys() {
       .add(&Device::host_bandwidth, bandwidth(),
            {.name = "host_bandwidth", .doc = "bandwidth of copies to and from the host's memory"})
       .add(&Device::kernel_time, duration(Zero::kAllowed),
-           {.name = "kernel_time",
-            .doc = "minimum duration of a kernel on the device",
-            .former = {{"launch_overhead"}}})
+           {.name = "kernel_time", .doc = "minimum duration of a kernel on the device"})
       .add(&Device::call_time, duration(Zero::kAllowed),
-           {.name = "call_time",
-            .doc = "time that the node's CPU takes to dispatch one operator",
-            .former = {{"operator_overhead",
-                        "host and device time now overlap instead of adding up"}}})
+           {.name = "call_time", .doc = "time that the node's CPU takes to dispatch one operator"})
       .add(
           &Device::memory, optional(bytes(), "unknown"),
           {.name = "memory", .doc = "GPU memory; a launched script that needs more gets a warning"})
@@ -187,8 +182,9 @@ std::string text_of(const std::string& name, std::span<const base::EmbeddedText>
 }
 
 template <class Profile>
-Profile read_profile(const std::string& text, const std::string& file, Report& report) {
+Profile read_profile(const std::string& text, const std::string& file) {
   const Value root = parse_document(text, file);
+  Report report({file});
   Reading reading{report, {}};
   Profile profile;
   table(Profile::keys()).read(root, {reading, ""}, profile);
@@ -264,22 +260,13 @@ Fields<LinkProfile> LinkProfile::keys() {
   return fields;
 }
 
-Device load_device(const std::string& name, std::vector<std::string>& notes) {
-  Report report({name});
-  const Device device = read_profile<Device>(text_of(name, embedded_devices()), name, report);
-  std::ranges::copy(report.notes(), std::back_inserter(notes));
-  return device;
-}
-
 Device load_device(const std::string& name) {
-  std::vector<std::string> ignored;
-  return load_device(name, ignored);
+  return read_profile<Device>(text_of(name, embedded_devices()), name);
 }
 
 LinkProfile load_link(const std::string& name) {
   if (name == kAutoLink) return load_link("ethernet-10g");
-  Report report({name});
-  return read_profile<LinkProfile>(text_of(name, embedded_links()), name, report);
+  return read_profile<LinkProfile>(text_of(name, embedded_links()), name);
 }
 
 }  // namespace consim::sim

@@ -165,8 +165,5 @@ inline constexpr const char* kAutoLink = "auto";
 /// name, suggesting the closest one.
 Device load_device(const std::string& name);
 LinkProfile load_link(const std::string& name);
-/// Like load_device(name), and appends a line to `notes` for each key for which the file uses an
-/// old name.
-Device load_device(const std::string& name, std::vector<std::string>& notes);
 
 }  // namespace consim::sim

@@ -53,29 +53,25 @@ Part<FlippedSigns> FlippedSigns::part() {
                             "sign flipping, where Byzantine nodes send −s x instead of x",
                             attacking_nodes<FlippedSigns>().add(
                                 &FlippedSigns::scale, number({.above = 0}),
-                                {.name = "scale", .doc = "scale s of the flipped values"})}
-      .formerly("flipped_signs");
+                                {.name = "scale", .doc = "scale s of the flipped values"})};
 }
 
 Part<AddedNoise> AddedNoise::part() {
-  return {"noise", "Byzantine nodes add Gaussian noise to their messages",
-          attacking_nodes<AddedNoise>().add(&AddedNoise::deviation, number({.above = 0}),
-                                            {.name = "std",
-                                             .doc = "standard deviation of the noise",
-                                             .former = {spelled("deviation")}})};
+  return {
+      "noise", "Byzantine nodes add Gaussian noise to their messages",
+      attacking_nodes<AddedNoise>().add(&AddedNoise::deviation, number({.above = 0}),
+                                        {.name = "std", .doc = "standard deviation of the noise"})};
 }
 
 Part<OldModels> OldModels::part() {
   return Part<OldModels>{"stale", "Byzantine nodes send a stale model, their initial parameters",
-                         attacking_nodes<OldModels>()}
-      .formerly("old");
+                         attacking_nodes<OldModels>()};
 }
 
 Part<CopiedModels> CopiedModels::part() {
   return Part<CopiedModels>{
       "mimic", "mimic attack, where Byzantine nodes send the values of the first honest node",
-      attacking_nodes<CopiedModels>()}
-      .formerly("copied");
+      attacking_nodes<CopiedModels>()};
 }
 
 Part<ALittle> ALittle::part() {
@@ -87,13 +83,11 @@ Part<ALittle> ALittle::part() {
           .add(&ALittle::deviations, z_format(),
                {.name = "z",
                 .doc = "number of standard deviations z; `auto`: the paper's value for the numbers "
-                       "of all and of Byzantine nodes, or clients with client sampling",
-                .former = {spelled("deviations")}})
+                       "of all and of Byzantine nodes, or clients with client sampling"})
           .add(&ALittle::unbiased, flag(),
                {.name = "unbiased",
                 .doc = "use the sample standard deviation, with Bessel's correction, as torch.std "
-                       "does"})}
-      .formerly("a_little");
+                       "does"})};
 }
 
 Part<InnerProduct> InnerProduct::part() {
@@ -102,16 +96,14 @@ Part<InnerProduct> InnerProduct::part() {
       "inner product manipulation (IPM), where Byzantine nodes send −ε times the mean of the "
       "honest nodes",
       attacking_nodes<InnerProduct>().add(&InnerProduct::scale, number({.above = 0}),
-                                          {.name = "scale", .doc = "attack strength ε"})}
-      .formerly("inner_product");
+                                          {.name = "scale", .doc = "attack strength ε"})};
 }
 
 Part<FlippedLabels> FlippedLabels::part() {
   return Part<FlippedLabels>{
       "label_flipping",
       "label flipping, where Byzantine nodes train on class C − 1 − c instead of c",
-      attacking_nodes<FlippedLabels>()}
-      .formerly("flipped_labels");
+      attacking_nodes<FlippedLabels>()};
 }
 
 double alie_z(int nodes, int byzantine) {

@@ -183,13 +183,9 @@ description::Fields<CosineTopK> cosine_top_k_fields() {
   using namespace description;
   return Fields<CosineTopK>()
       .add(&CosineTopK::kept, integer<std::int64_t>(1, 1'000'000),
-           {.name = "k",
-            .doc = "number of DCT coefficients sent per block",
-            .former = {spelled("kept")}})
+           {.name = "k", .doc = "number of DCT coefficients sent per block"})
       .add(&CosineTopK::side, integer<int>(1, 1024),
-           {.name = "block_size",
-            .doc = "maximum number of rows and columns of a block",
-            .former = {spelled("side")}});
+           {.name = "block_size", .doc = "maximum number of rows and columns of a block"});
 }
 
 description::Format<Compression> compression_format(const std::string& usual) {
@@ -212,8 +208,7 @@ description::Format<Compression> compression_format(const std::string& usual) {
                     .doc = "quantize each sent entry to 2 bits: a sign and one of two magnitudes"}),
           "top-k sparsification per chunk with 2-bit quantization, as in SparseLoCo")
       .option("dct_top_k", cosine_top_k_fields(),
-              "top-k of a blockwise discrete cosine transform (DCT), as in DeMo")
-      .formerly("cosine_top_k");
+              "top-k of a blockwise discrete cosine transform (DCT), as in DeMo");
   return tagged.format({.section = false, .default_tag = usual, .bare = true});
 }
 

@@ -7,9 +7,9 @@
 //   quantized      ‖v‖₂ sign(v_i) ξ_i / (s τ),  ξ_i = ⌊s |v_i|/‖v‖₂ + u⌋  d (1 + log₂(s + 1))/8 + 4
 //   chunked_top_k  top-k in each chunk of c entries, quantized to 2 bits
 //                                                             k (2 + log₂ c)/8 + 4 b per chunk
-//   cosine_top_k   top-k of a blockwise DCT (cosine_blocks.h)
-//                                                             kept (b + 8) per block, at most d b
-//   threshold      all tensors unchanged if their joint norm exceeds `least`, else 0
+//   dct_top_k      top-k of a blockwise DCT (cosine_blocks.h)
+//                                                             k (b + 8) per block, at most d b
+//   threshold      all tensors unchanged if their joint norm exceeds `threshold`, else 0
 //                                                             d b, or 0
 //   low_rank       a product of two factors, only one of which is sent
 //                                                             b numbers_sent (low_rank.h)
