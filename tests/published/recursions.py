@@ -569,7 +569,9 @@ class DivShare(Replay):
 class DecoupledDiLoCo(Replay):
     """The mean of what those nodes have moved that have joined, weighted by their steps since they joined the last."""
 
-    def __init__(self, p, period, outer_learning_rate, outer_momentum, fragments, local_weight, quorum, radial_average=True):
+    def __init__(
+        self, p, period, outer_learning_rate, outer_momentum, fragments, local_weight, quorum, radial_average=True
+    ):
         super().__init__(p)
         self.is_radial = radial_average
         self.rate, self.momentum, self.local_weight = outer_learning_rate, outer_momentum, local_weight
