@@ -30,6 +30,7 @@ struct Problem {
   std::string what = {};
   std::string allowed = {};
   std::string suggestion = {};
+  bool is_stray_key = false;  ///< no kind of its table has `key`, so it may belong in another table
   bool operator==(const Problem&) const = default;
 };
 

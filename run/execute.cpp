@@ -283,7 +283,7 @@ class Run::Session final {
   // The learner's notes and a failure of the log may arise in any step.
   void store_notes() {
     if (parts_.machine.learner) notes_.add_all(parts_.machine.learner->notes());
-    if (outputs_.has_lost_curves()) notes_.add(kLostCurves);
+    if (outputs_.has_lost_curves()) notes_.add({kLostCurves});
     writer().add_notes(notes_.for_writer());
   }
 
@@ -422,12 +422,14 @@ class Run::Session final {
 
   RunSummary finish(Status status) {
     notes_.add(missing_accuracy_note(run_.scenario_, recorder_.last_evaluation()));
-    if (status == Status::kComplete) notes_.add(missed_outages_note(run_.scenario_, engine_.now()));
+    if (status == Status::kComplete)
+      notes_.add({missed_outages_note(run_.scenario_, engine_.now()), base::NoteKind::kCaveat,
+                  "missed outages"});
     record::Closing end = closing(status);
     if (status == Status::kComplete && !end.clients.empty() && swarm_->client_scores().empty())
       notes_.add(
-          "the table clients has no scores, since the run stopped before it evaluated local "
-          "models; set run.evaluate_local_models = \"always\"");
+          {"the table clients has no scores, since the run stopped before it evaluated local "
+           "models; set run.evaluate_local_models = \"always\""});
     if (swarm_ && !has_ended(status)) swarm_->discard_backlog();
     if (swarm_) swarm_->stop_measuring();
     end.totals.trajectory_hash = trajectory_hash();
@@ -549,7 +551,8 @@ RunSummary Run::execute(record::RowSink* watcher) {
     return summary_of(*file, scenario_, parts_.plan.steps);
   require_other_output(options_);
   require_other_start(scenario_, options_.output);
-  notes->add(check_memory(scenario_, parts_, options_.threads));
+  notes->add(
+      {check_memory(scenario_, parts_, options_.threads), base::NoteKind::kCaveat, "run.memory"});
   // Check this before locking, which creates directories, so that a rejected run leaves none
   // behind.
   std::optional<BranchStart> start;
@@ -563,8 +566,8 @@ RunSummary Run::execute(record::RowSink* watcher) {
   }
   if (!lock.is_enforced())
     notes->mention(
-        "the output's file system doesn't support locks: don't start a second run with the same "
-        "output while this one is running");
+        {"the output's file system doesn't support locks: don't start a second run with the same "
+         "output while this one is running"});
   std::optional<record::Checkpoint> stored;
   if (options_.resume) stored = own_checkpoint(output, scenario_);
   if (options_.resume && !stored) stored = extension_checkpoint(output, scenario_, parts_);

@@ -224,7 +224,7 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
   Forecast result{.steps = parts.plan.steps,
                   .memory = need.in_ram(),
                   .budget = memory_budget(scenario),
-                  .notes = first_notes(scenario, parts)};
+                  .notes = texts_of(first_notes(scenario, parts))};
   if (learner != nullptr && is_too_large_to_try(need, result.budget)) {
     const EvaluationTimes times = time_evaluations(*learner, true);
     const double turns = std::ceil(static_cast<double>(learner->nodes()) / workers);
@@ -242,7 +242,7 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
     throw base::InputError({.file = scenario.name,
                             .what = "the trial run for the estimate failed: " + summary.reason});
   result.seconds = seconds_since(begin);
-  result.notes = first_notes(scenario, parts);  // the learner may have found more
+  result.notes = texts_of(first_notes(scenario, parts));  // the learner may have found more
   double disk = size_of_file(output) + size_of_file(record::checkpoint_path(output));
   if (stopwatch.has_pace()) {
     const EvaluationTimes times =

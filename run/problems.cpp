@@ -64,7 +64,7 @@ Findings findings_of(const Scenario& scenario, Depth depth,
   if (scenario.script) return script_findings(scenario);
   const bool is_custom = make && has_given_data(scenario);  // nothing of it can be missing
   Findings found;
-  std::string gossip_note;
+  base::Note gossip_note;
   std::optional<std::string> missing, data_note;
   base::AllProblems problems, of_machine;
   problems.of([&] { gossip_note = check_gossip(scenario); });
@@ -83,7 +83,7 @@ Findings findings_of(const Scenario& scenario, Depth depth,
     else if (!missing)
       missing = "couldn't check the data and the model: " + to_string(problem);
   found.problems = problems.all();
-  if ((missing || depth == Depth::kGossip) && !gossip_note.empty())
+  if ((missing || depth == Depth::kGossip) && !gossip_note.text.empty())
     found.notes.push_back(gossip_note);
   if (depth == Depth::kGossip) return found;
   if (!missing) missing = std::move(data_note);
@@ -112,7 +112,7 @@ Findings validate(const Scenario& scenario, const std::function<Task(const Scena
 }
 
 std::optional<Scenario> validate_keys_only(const std::string& file,
-                                           std::vector<std::string>& notes) {
+                                           std::vector<base::Note>& notes) {
   if (!results::is_hdf5(file)) return std::nullopt;
   Scenario scenario = stored_scenario(results::read_description(file).scenario, file);
   const std::vector<std::string> code = code_in(scenario);

@@ -2,7 +2,7 @@
 // and cluster, without running it.
 //
 //   const Findings found = validate(scenario);                  // consim validate
-//   for (const std::string& note : found.notes) print(note);
+//   for (const base::Note& note : found.notes) print(note.text);
 //
 // A run performs the same checks (run/assembly/assemble.h), plus those that need its pilots'
 // targets.
@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/errors.h"
+#include "base/note.h"
 #include "models/dataset.h"
 #include "run/assembly/machine.h"
 #include "scenarios/config/scenario.h"
@@ -25,7 +26,7 @@ struct Findings {
   std::vector<base::Problem> problems;
   /// Warnings: why gossip won't converge to the average, regression targets that look like class
   /// labels, and checks that were skipped because the data or LibTorch are unavailable.
-  std::vector<std::string> notes;
+  std::vector<base::Note> notes;
 };
 
 enum class Depth : std::uint8_t {
@@ -44,7 +45,7 @@ Findings validate(const scenarios::Scenario& scenario,
 /// Returns the scenario of a result file if loading it would run its code, such as a library. Only
 /// its keys are checked then, and `notes` says so. Returns nothing for all other files.
 std::optional<scenarios::Scenario> validate_keys_only(const std::string& file,
-                                                      std::vector<std::string>& notes);
+                                                      std::vector<base::Note>& notes);
 
 // Loads a dataset once, to validate many scenarios that use it.
 //

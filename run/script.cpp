@@ -182,7 +182,7 @@ void ScriptRun::close(results::Status status, const std::string& reason,
   for (const auto& [node, peak] : peaks_)
     end.nodes.at(static_cast<std::size_t>(node)).peak_memory = static_cast<double>(peak.count);
   if (board_) board_->flush();
-  if (board_ && board_->failed()) notes_->add(kLostCurves);
+  if (board_ && board_->failed()) notes_->add({kLostCurves});
   writer().add_notes(notes_->for_writer());
   const bool is_closed = writer().close(end);
   reason_ = writer().failure().value_or(end.reason);
@@ -216,7 +216,7 @@ std::function<void(ScriptRun&)>& script_launcher() {
 Findings script_findings(const scenarios::Scenario& scenario) {
   const scenarios::ClusterConfig &cluster = scenario.cluster, usual;
   Findings found;
-  found.notes = fabric_notes(cluster.network);
+  std::ranges::copy(fabric_notes(cluster.network), std::back_inserter(found.notes));
   if (cluster.step_time && cluster.precision > sim::Precision::kFloat32)
     found.notes.push_back(base::no_effect({"cluster.precision"},
                                           "cluster.step_time replaces the modeled compute time"));
@@ -255,7 +255,7 @@ RunSummary execute_script(const scenarios::Scenario& scenario, const RunOptions&
   if (options.resume && std::filesystem::exists(options.output)) {
     if (const auto file = ended_result(options.output, scenario))
       return summary_of(*file, scenario, 0);
-    sink_of(options)->mention("a script has no checkpoint to resume from: the run starts over");
+    sink_of(options)->mention({"a script has no checkpoint to resume from: the run starts over"});
   }
   ScriptRun run(scenario, options, log);
   script_launcher()(run);

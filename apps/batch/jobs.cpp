@@ -71,7 +71,7 @@ void add_job_options(CLI::App& app, JobOptions& options) {
                "reuse and resume the runs of another numerics version, and keep their defaults");
 }
 
-void NotePrinter::of_run(const std::string& name, const std::string& note) {
+void NotePrinter::of_run(const std::string& name, const base::Note& note) {
   if (const std::string text = notes_.add(note, name); !text.empty()) print_notes({text});
 }
 

@@ -36,8 +36,8 @@ void add_job_options(CLI::App& app, JobOptions& options);
 /// Prints each note once, although many runs have it and planning may have found it first.
 class NotePrinter {
  public:
-  void of_plan(const std::string& note) { of_run("", note); }
-  void of_run(const std::string& name, const std::string& note);
+  void of_plan(const base::Note& note) { of_run("", note); }
+  void of_run(const std::string& name, const base::Note& note);
   /// Call after a batch of runs: names those whose notes were left out despite other numbers.
   void end_batch();
 

@@ -266,7 +266,7 @@ class Processes {
 
   void show_notes(const PlannedRun& run) {
     board_.clear();
-    for (const std::string& note : stored_notes(run))
+    for (const base::Note& note : stored_notes(run))
       options_.note(run.output.stem().string(), note);
   }
 

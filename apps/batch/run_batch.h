@@ -27,7 +27,7 @@ struct BatchOptions {
   std::vector<std::string> gpus = {};  ///< if given, each run that can use a GPU gets one instead
   run::ScheduleOptions schedule = {};
   /// Receives the name of a run, and each note that its result has stored.
-  std::function<void(const std::string&, const std::string&)> note = [](auto&, auto&) {};
+  std::function<void(const std::string&, const base::Note&)> note = [](auto&, auto&) {};
   bool is_quiet = false;  ///< complete runs get no line
 };
 

@@ -7,7 +7,7 @@
 namespace consim::apps {
 namespace {
 
-void show_note(const Stage& stage, const std::string& note, NotePrinter& notes) {
+void show_note(const Stage& stage, const base::Note& note, NotePrinter& notes) {
   if (own_rank().number == 0 && !stage.is_noise(note)) notes.of_plan(note);
 }
 
@@ -16,7 +16,7 @@ void show_note(const Stage& stage, const std::string& note, NotePrinter& notes) 
 run::TunedBatch plan_stage(const Stage& stage, const JobOptions& work, NotePrinter& notes) try {
   run::BatchRequest request{.sweep = stage.sweep};
   request.existing = work.existing();
-  request.note = [&](const std::string& note) { show_note(stage, note, notes); };
+  request.note = [&](const base::Note& note) { show_note(stage, note, notes); };
   return plan_tuned(run::load_points(stage.sweep), std::move(request));
 } catch (const base::InputError& error) {
   throw stage.located(error);
@@ -32,7 +32,7 @@ int execute_stage(const Stage& stage, const JobOptions& work, NotePrinter& notes
   const Rank rank = own_rank();
   BatchOptions how{
       .schedule = {.awaits_others = true, .keeps_failed = rank.count > 1 && rank.number == 0}};
-  how.note = [&](const std::string& run, const std::string& note) {
+  how.note = [&](const std::string& run, const base::Note& note) {
     if (!stage.is_quiet && !stage.is_noise(note)) notes.of_run(run, note);
   };
   how.is_quiet = stage.is_quiet;

@@ -16,7 +16,7 @@ struct Stage {
   const scenarios::SweepRequest& sweep;
   /// Attributes the problems of the generated texts to the user's scenario.
   std::function<base::InputError(const base::InputError&)> located;
-  std::function<bool(const std::string& note)> is_noise;
+  std::function<bool(const base::Note& note)> is_noise;
   bool is_quiet = false;                      ///< neither complete runs nor their notes get a line
   std::function<void()> before_runs = [] {};  ///< is called once the sweep fits its folder
 };

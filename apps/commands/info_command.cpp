@@ -77,8 +77,8 @@ std::string device_memory(const std::vector<results::NodeRow>& nodes) {
 
 std::string notes_text(const ResultFile& file) {
   std::string text;
-  for (const std::string& note : file.notes)
-    text += fmt::format("note               {}\n", base::printable(note));
+  for (const base::Note& note : file.notes)
+    text += fmt::format("note               {}\n", base::printable(note.text));
   return text;
 }
 
@@ -240,7 +240,7 @@ Command info_command(CLI::App& program) {
               print_text(describe(phases) + notes_text(file));
               return int{kDone};
             }
-            object["notes"] = file.notes;
+            object["notes"] = texts_of(file.notes);
             object["phases"] = to_json(phases);
             print_json(object);
             return int{kDone};

@@ -46,7 +46,7 @@ Command validate_command(CLI::App& program) {
       print_text(to_toml(as_single_run(scenario)));
     else
       print_line(options->scenario + ": valid");
-    print_notes(found.notes);
+    print_notes(texts_of(found.notes));
     return int{kDone};
   };
   return {app, run};

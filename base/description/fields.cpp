@@ -96,9 +96,11 @@ bool refuse_unknown(const Table& table, const std::vector<Key>& keys, const Tag&
     const bool known =
         std::ranges::any_of(keys, [&](const Key& key) { return is_called(key, entry.key); });
     if (known || (!tag.key.empty() && entry.key == tag.key)) continue;
-    at.child(entry.key).problem(entry.place, {.what = what,
-                                              .allowed = allowed_keys(names, tag, entry.key),
-                                              .suggestion = base::nearest(entry.key, names)});
+    at.child(entry.key).problem(entry.place,
+                                {.what = what,
+                                 .allowed = allowed_keys(names, tag, entry.key),
+                                 .suggestion = base::nearest(entry.key, names),
+                                 .is_stray_key = !tag.others || tag.others(entry.key).empty()});
     good = false;
   }
   return good;

@@ -478,22 +478,23 @@ def execute(
     output = summary.output
     if (directory := what.get("directory")) and output.is_relative_to(directory):
         output = output.relative_to(directory)
-    return {**outcome, "output": str(output), "notes": notes.reported, **facts}
+    return {**outcome, "output": str(output), "notes": [note.text for note in notes.reported], **facts}
 
 
-def _unused_arguments(work: Work, resolved: _engine.ResolvedRun) -> list[str]:
+def _unused_arguments(work: Work, resolved: _engine.ResolvedRun) -> list[_engine.Note]:
     """Returns notes on the arguments that the scenario leaves without effect."""
-    causes = {}
+    causes, kind = {}, _engine.NoteKind.CAVEAT
     if resolved.is_script:
         causes = dict.fromkeys(["rule", "callbacks"], "a script has its own training loop")
     elif resolved.timing_only:
         names = ["local_test", "scheduler", "metrics", "callbacks"]
         if any(type(one).on_step is not Callback.on_step for one in work.callbacks or () if isinstance(one, Callback)):
             names.remove("callbacks")
-        causes = dict.fromkeys(names, "a timing-only run doesn't train or evaluate")
+        causes, kind = dict.fromkeys(names, "a timing-only run doesn't train or evaluate"), _engine.NoteKind.UNTRAINED
     elif not resolved.evaluates_local_models:
         causes["local_test"] = "the run doesn't evaluate local models" if work.test is not None else ""
-    return [f"{name} has no effect, since {cause}" for name, cause in causes.items() if cause and getattr(work, name)]
+    unused = [name for name, cause in causes.items() if cause and getattr(work, name)]
+    return [_engine.Note(f"{name} has no effect, since {causes[name]}", kind) for name in unused]
 
 
 def _unused_workers(work: Work, resolved: _engine.ResolvedRun) -> list[str]:
@@ -524,17 +525,18 @@ def _unused_without_output(
     return remarks
 
 
-def _late_notes(call: Call, summary: _engine.RunSummary) -> list[str]:
+def _late_notes(call: Call, summary: _engine.RunSummary) -> list[str | _engine.Note]:
     """Returns the notes on the caller's code that are known only when the run has ended."""
     params, stop_step, is_complete = call.work.params, call.callbacks.stop_step, summary.status == "complete"
     unread = sorted(params.unread) if params and is_complete and not summary.was_reused else []
-    notes = [f"params.{name} has no effect, since no function has read it from its context" for name in unread]
+    texts = [f"params.{name} has no effect, since no function has read it from its context" for name in unread]
+    notes: list[str | _engine.Note] = [_engine.Note(text, _engine.NoteKind.UNUSED_BY_METHOD) for text in texts]
     if stop_step < summary.steps and is_complete and not summary.reason:
         notes.append(
             f"callbacks: the request to stop in step {stop_step} had no effect, since no evaluation came before "
             "the end; set run.evaluate_every_steps"
         )
-    return notes + (call.rule.notes() if call.rule else [])
+    return [*notes, *(call.rule.notes() if call.rule else [])]
 
 
 def task_of(work: Work) -> Any:

@@ -25,7 +25,7 @@ from consim.results import Result
 
 POLLING_INTERVAL = 0.05  # seconds
 
-Note = Union[str, tuple[str, str]]  # a note on the sweep, or a note and the name of its run
+Note = Union[str, _engine.Note, tuple[_engine.Note, str]]  # a note on the sweep, or a note and the name of its run
 
 _NOTES = "consim_notes"  # the attribute in which an exception carries the notes of its run
 _NOT_STARTED = "not started: the sweep was stopped, or the worker can't see output_dir"
@@ -36,7 +36,7 @@ class Outcome:
     """The value of a task. It describes an exception in words, since the caller may be unable to unpickle that."""
 
     status: str
-    notes: list[str] = dataclasses.field(default_factory=list)
+    notes: list[_engine.Note] = dataclasses.field(default_factory=list)
     idle: list[str] = dataclasses.field(default_factory=list)  # notes on `threads` and the like
     is_error: bool = False  # whether the status is the text of an exception
     traceback: str = ""  # unless the exception is an InputError
@@ -163,9 +163,10 @@ class Execution:
         if not self.work.callbacks and (stopped := sum(map(_was_stopped_by_callback, self.reused))):
             yield f"{stopped} of the reused results were stopped by a callback; for full runs, use another output_dir"
         if self.work.callbacks and self.reused:
-            yield (
+            yield _engine.Note(
                 "callbacks aren't called for the results that are reused, and aren't compared with theirs; if they "
-                "would stop a run at another step, choose another output_dir"
+                "would stop a run at another step, choose another output_dir",
+                _engine.NoteKind.OTHER_RESULTS,
             )
         while not self.planned.is_over():
             signals.raise_held()
@@ -349,4 +350,4 @@ def _execute(run: dict[str, Any], begin_from: list[str], work: runs.Work, marker
             vars(error)[_NOTES] = sink.reported
             raise
     status = _engine.status(run["output"]) if summary["status"] == "interrupted" else summary["status"]
-    return Outcome(status, summary["notes"], idle)
+    return Outcome(status, sink.reported, idle)

@@ -18,6 +18,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs
+from consim._engine import NoteKind
 from consim._executor import pools
 from consim._fingerprint import evidence
 from consim._output import _notes, metric_names
@@ -101,11 +102,12 @@ class Warner:
 
     A note of a run comes with the name of that run; see run/batch/sweep_notes.h."""
 
-    def __init__(self, is_noise: Callable[[str], bool] = lambda _: False) -> None:
+    def __init__(self, is_noise: Callable[[_engine.Note], bool] = lambda _: False) -> None:
         self._is_noise, self._shown = is_noise, _engine.SweepNotes()
 
-    def __call__(self, note: str, run: str = "") -> None:
-        note = note.encode(errors="backslashreplace").decode()  # a traceback may have a path that isn't UTF-8
+    def __call__(self, note: str | _engine.Note, run: str = "", kind: NoteKind = NoteKind.CAVEAT) -> None:
+        if isinstance(note, str):  # a traceback may have a path that isn't UTF-8
+            note = _engine.Note(note.encode(errors="backslashreplace").decode(), kind)
         if not self._is_noise(note) and (text := self._shown.add(note, run)):
             _notes.warn_caller(text)
 
@@ -355,8 +357,8 @@ def execute(
 
     def warn(notes: Iterable[Note]) -> None:
         for note in notes:
-            text, run = (note, "") if isinstance(note, str) else note
-            warn_once(_in_terms_of_arguments(text, source), run)
+            one, run = note if isinstance(note, tuple) else (note, "")
+            warn_once(_in_terms_of_arguments(one, source) if isinstance(one, str) else one, run)
 
     if work.local_test is not None and "local_test" in repr(tune):
         warn(["tune: trials are compared on local_test, which validation samples don't replace; pass validation sets"])
@@ -389,7 +391,8 @@ def execute(
     starts = [initializations[seed] for seed in seeds & initializations.keys()]
     if len(starts) > 1 and all(one == starts[0] for one in starts):
         warn([_ONE_INITIALIZATION])
-    warn([*planned.final_notes(), _note_on_failures(done, planned.is_tuning)])
+    warn(planned.final_notes())
+    warn_once(_in_terms_of_arguments(_note_on_failures(done, planned.is_tuning), source), kind=NoteKind.FAILED_RUNS)
     return done
 
 

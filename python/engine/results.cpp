@@ -228,7 +228,10 @@ void bind_results(nb::module_& module) {
   module.def("data_frame", &data_frame, "paths"_a, "values"_a, "over_seeds"_a);
   module.def("tabulate", &tabulated, "results"_a, "values"_a, "options"_a, "labels"_a, "warn"_a);
   module.def(
-      "add_notes", [](const std::string& path, const Texts& notes) { add_notes(path, notes); },
+      "add_notes",
+      [](const std::string& path, const Texts& notes) {
+        add_notes(path, {notes.begin(), notes.end()});
+      },
       "path"_a, "notes"_a);
   module.def(
       "notes", [](const std::string& path) { return read_description(path).notes; }, "path"_a);

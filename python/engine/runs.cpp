@@ -88,6 +88,22 @@ run::Forecast estimate_resolved(const ResolvedRun& resolved, const run::RunOptio
 }
 
 void bind_note_sink(nb::module_& module) {
+  using base::Note, base::NoteKind;
+  nb::enum_<NoteKind>(module, "NoteKind")
+      .value("CAVEAT", NoteKind::kCaveat)
+      .value("TIMES", NoteKind::kTimes)
+      .value("UNTRAINED", NoteKind::kUntrained)
+      .value("UNUSED_BY_METHOD", NoteKind::kUnusedByMethod)
+      .value("OTHER_RESULTS", NoteKind::kOtherResults)
+      .value("FAILED_RUNS", NoteKind::kFailedRuns);
+  nb::class_<Note>(module, "Note", "A note with its kind: base/note.h.")
+      .def(nb::init<std::string, NoteKind, std::string>(), "text"_a, "kind"_a = NoteKind::kCaveat,
+           "key"_a = "")
+      .def_ro("text", &Note::text)
+      .def("__reduce__", [](const Note& note) {
+        return nb::make_tuple(nb::type<Note>(), nb::make_tuple(note.text, note.kind, note.key));
+      });
+  nb::implicitly_convertible<nb::str, Note>();
   using run::NoteSink;
   const auto make = [](NoteSink* place, nb::object report) {
     new (place)
@@ -99,9 +115,11 @@ void bind_note_sink(nb::module_& module) {
   nb::class_<NoteSink>(module, "Notes", "The sink of a run's notes: run/notes/note_sink.h.")
       .def("__init__", make, "report"_a,
            nb::sig("def __init__(self, report: collections.abc.Callable[[str], object]) -> None"))
-      .def("add", &NoteSink::add, "note"_a)
-      .def("add_all", &NoteSink::add_all, "notes"_a)
-      .def("mention", &NoteSink::mention, "remark"_a)
+      .def("add", &NoteSink::add, "note"_a, nb::sig("def add(self, note: str | Note) -> None"))
+      .def("mention", &NoteSink::mention, "remark"_a,
+           nb::sig("def mention(self, remark: str | Note) -> None"))
+      .def("add_all", &NoteSink::add_all<std::vector<base::Note>>, "notes"_a,
+           nb::sig("def add_all(self, notes: collections.abc.Sequence[str | Note]) -> None"))
       .def("use_result", &NoteSink::use_result, "result"_a)
       .def_prop_ro("reported", &NoteSink::reported);
 }

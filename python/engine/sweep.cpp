@@ -89,14 +89,16 @@ class Sweep {
   Sweep(scenarios::SweepRequest sweep, nb::object parts_of, Codes codes,
         const run::Existing& existing, const run::Study* study) try
       : parts_of_(std::move(parts_of)), codes_(std::move(codes)) {
-    std::vector<SweepPoint> points = run::load_points(sweep, &notes_);
+    std::vector<std::string> texts;
+    std::vector<SweepPoint> points = run::load_points(sweep, &texts);
+    notes_.assign(texts.begin(), texts.end());
     run::require_known_version(sweep.directory, run::Claims::kOfThisProcess);
     run::BatchRequest request{.sweep = std::move(sweep)};
     request.existing = existing;
     request.plan = [this](auto some, const auto& how) { return plan(std::move(some), how); };
     // check_points() would load data and build learners. Each run validates itself.
     request.check = run::notes_on_graphs;
-    request.note = [this](const std::string& note) { notes_.push_back(note); };
+    request.note = [this](const base::Note& note) { notes_.push_back(note); };
     plan_ = plan_tuned(std::move(points), std::move(request));
   } catch (const base::InputError& error) {
     throw for_python(study != nullptr ? study->located(error) : error);
@@ -105,7 +107,7 @@ class Sweep {
   Sweep& operator=(const Sweep&) = delete;
 
   bool is_tuning() const { return plan_.is_tuning(); }
-  const std::vector<std::string>& notes() const { return notes_; }
+  const std::vector<base::Note>& notes() const { return notes_; }
   std::vector<std::string> final_notes() const {
     return run::final_notes(plan_, "retry_failed=True");
   }
@@ -154,12 +156,12 @@ class Sweep {
   }
   /// Ends a stage that is over. Returns the notes of the results that it hasn't produced itself,
   /// each with the name of its run.
-  std::vector<std::pair<std::string, std::string>> finish() {
+  std::vector<std::pair<base::Note, std::string>> finish() {
     schedule_.value().finish();
-    std::vector<std::pair<std::string, std::string>> all;
+    std::vector<std::pair<base::Note, std::string>> all;
     const run::Batch& batch = plan_.stage();
     for (const std::size_t i : schedule_->not_executed())
-      for (std::string& note : stored_notes(batch.runs[i]))
+      for (base::Note& note : stored_notes(batch.runs[i]))
         all.emplace_back(std::move(note), name_of_run(batch, batch.runs[i]));
     return all;
   }
@@ -261,7 +263,7 @@ class Sweep {
 
   nb::object parts_of_;
   Codes codes_;
-  std::vector<std::string> notes_;
+  std::vector<base::Note> notes_;
   run::TunedBatch plan_;
   std::optional<run::SharedFolder> folder_;
   std::optional<run::CreatedFolder> trials_folder_;

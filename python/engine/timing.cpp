@@ -62,7 +62,7 @@ nb::dict validated(const RunRequest& request) {
                                ? scenarios::locate(found.problems, request.file, request.settings)
                                : found.problems);
   });
-  return answer_with(found.notes, text);
+  return answer_with(texts_of(found.notes), text);
 }
 
 std::optional<nb::dict> validated_keys(const std::string& file) {

@@ -175,13 +175,15 @@ std::int64_t steps_before_cut(const Assembly& parts, std::int64_t end) {
   return std::max<std::int64_t>(0, std::min(end - 2, has_fixed_rounds(parts, begin) ? begin : end));
 }
 
-std::vector<std::string> round_notes(const Assembly& parts) {
-  std::vector<std::string> notes;
+std::vector<base::Note> round_notes(const Assembly& parts) {
+  std::vector<base::Note> notes;
   if (!parts.clients_take_turns) return notes;
   const std::int64_t rounds = parts.rounds->count(), turns = rounds * parts.machine.cluster.nodes;
   if (turns < parts.clients)
-    notes.push_back(fmt::format("cluster.clients: at most {} of {} clients take part in {} rounds",
-                                turns, parts.clients, rounds));
+    notes.emplace_back(
+        fmt::format("cluster.clients: at most {} of {} clients take part in {} rounds", turns,
+                    parts.clients, rounds),
+        base::NoteKind::kCaveat, "cluster.clients");
   if (!are_rounds_stored(parts))
     notes.push_back(fmt::format(
         "cluster.clients: the result doesn't list the sampled clients, since rounds × nodes "

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/note.h"
 #include "models/clients.h"
 #include "run/assembly/assembly.h"
 #include "sim/results/header.h"
@@ -41,6 +42,6 @@ bool has_fixed_rounds(const Assembly& parts, std::int64_t step);
 std::int64_t steps_before_cut(const Assembly& parts, std::int64_t end);
 
 /// Returns notes on clients that can't take part, or whose rounds aren't stored.
-std::vector<std::string> round_notes(const Assembly& parts);
+std::vector<base::Note> round_notes(const Assembly& parts);
 
 }  // namespace consim::run

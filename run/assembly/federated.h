@@ -40,5 +40,7 @@ void check_federated(const scenarios::Scenario& scenario, const Assembly& parts)
 /// Returns notes on keys without an effect, and on rounds that a client may miss.
 std::vector<std::string> federated_notes(const scenarios::Scenario& scenario,
                                          const Assembly& parts);
+/// Returns notes on the table of client speeds, and on the keys that these speeds replace.
+std::vector<std::string> client_speed_notes(const scenarios::Scenario& scenario);
 
 }  // namespace consim::run

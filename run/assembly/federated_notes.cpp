@@ -129,8 +129,11 @@ class RoundNotes {
   std::string table_;
 };
 
-// Names the keys of the nodes and the network that the clients' speeds replace.
-void add_speed_notes(const Scenario& scenario, std::vector<std::string>& notes) {
+}  // namespace
+
+std::vector<std::string> client_speed_notes(const Scenario& scenario) {
+  if (!scenario.cluster.client_speeds) return {};
+  std::vector<std::string> notes;
   const ClusterConfig &cluster = scenario.cluster, usual;
   for (const std::string& note : cluster.client_speeds->notes)
     notes.push_back("cluster.client_speeds.table: " + note);
@@ -156,13 +159,11 @@ void add_speed_notes(const Scenario& scenario, std::vector<std::string>& notes) 
   if (!keys.empty())
     notes.push_back(
         base::no_effect(keys, "cluster.client_speeds gives the clients their own speeds"));
+  return notes;
 }
-
-}  // namespace
 
 std::vector<std::string> federated_notes(const Scenario& scenario, const Assembly& parts) {
   std::vector<std::string> notes;
-  if (scenario.cluster.client_speeds) add_speed_notes(scenario, notes);
   for (std::size_t i = 0; i < parts.phases.size(); ++i) {
     const RoundNotes of_phase(scenario, parts, i);
     for (std::string& note :

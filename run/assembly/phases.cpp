@@ -400,18 +400,22 @@ std::vector<SharedTopology> make_topologies(const Scenario& scenario) {
   return all;
 }
 
-std::string gossip_note(const Scenario& scenario, const std::vector<SharedTopology>& topologies) {
+base::Note gossip_note(const Scenario& scenario, const std::vector<SharedTopology>& topologies) {
   const Targets targets = given_targets(scenario);
   std::vector<std::string> notes;
+  std::string key = "topology";
   for (std::size_t i = 0; i < phases_run(scenario); ++i) {
     const AlgorithmConfig& algorithm = algorithm_of(scenario, i);
     if (!gossips(algorithm, targets[i]) || !mixes_by_weights(algorithm)) continue;
     const bool own = i < scenario.phase.size() && scenario.phase[i].topology;
-    const std::string found = topologies::warnings(topologies::check_mixing(*topologies[i]));
+    const topologies::MixingCheck check = topologies::check_mixing(*topologies[i]);
+    const std::string found = topologies::warnings(check);
+    key += fmt::format(" {:d}{:d}{:d}{:d}{:d}", check.row_stochastic(), check.column_stochastic(),
+                       check.min_weight >= 0, check.rooted, check.connected);
     const std::string note = (own ? fmt::format("phase.{}.topology: ", i) : "topology: ") + found;
     if (!found.empty() && std::ranges::find(notes, note) == notes.end()) notes.push_back(note);
   }
-  return base::joined(notes, "; ");
+  return {base::joined(notes, "; "), base::NoteKind::kCaveat, key};
 }
 
 bool uses_graph(const Scenario& scenario) {
@@ -420,7 +424,7 @@ bool uses_graph(const Scenario& scenario) {
   return false;
 }
 
-std::string check_gossip(const Scenario& scenario) {
+base::Note check_gossip(const Scenario& scenario) {
   const std::vector<SharedTopology> topologies = make_topologies(scenario);
   smallest_moves(scenario, topologies, given_targets(scenario));
   return gossip_note(scenario, topologies);

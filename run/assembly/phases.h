@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "base/note.h"
 #include "scenarios/config/scenario.h"
 #include "sim/algorithms/exchange_plan.h"
 #include "sim/cluster/cluster.h"
@@ -69,11 +70,11 @@ bool uses_graph(const scenarios::Scenario& scenario);
 
 /// Throws InputError if a topology can't be built, or if an algorithm is incompatible with its
 /// topology or the cluster. Needs no data, reference runs or step count. Returns gossip_note().
-std::string check_gossip(const scenarios::Scenario& scenario);
+base::Note check_gossip(const scenarios::Scenario& scenario);
 /// Returns a warning, prefixed with the topology's key, if gossip won't converge to the average,
-/// and an empty string otherwise.
-std::string gossip_note(const scenarios::Scenario& scenario,
-                        const std::vector<SharedTopology>& topologies);
+/// and an empty note otherwise. Its key tells which checks of the matrices have failed.
+base::Note gossip_note(const scenarios::Scenario& scenario,
+                       const std::vector<SharedTopology>& topologies);
 /// Returns the gossip rounds per step of each phase that is run and has a budget: ⌊budget / cost of
 /// a round⌋, at most 1,000,000. Throws InputError if a budget doesn't cover gossip_rounds. A round
 /// takes sim::round_seconds, assuming identical nodes that start together, and a node sends

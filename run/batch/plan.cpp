@@ -227,7 +227,7 @@ void require_fit(const Batch& batch, const std::string& remedy) {
   all.throw_if_any();
 }
 
-std::string note_on_unused_graphs(const Batch& batch) {
+std::vector<base::Note> notes_on_graphs(const Batch& batch) {
   std::map<std::string, std::vector<std::string>> alike;
   for (const PlannedRun& run : batch.runs) {
     if (run.is_pilot() || uses_graph(run.scenario)) continue;
@@ -240,29 +240,25 @@ std::string note_on_unused_graphs(const Batch& batch) {
         batch.point_of(run).name);
   }
   std::erase_if(alike, [](const auto& one) { return one.second.size() < 2; });
-  if (alike.empty()) return "";
+  if (alike.empty()) return {};
   const std::size_t more = alike.size() - 1;
-  return fmt::format("{} will have the same results, since their algorithm doesn't use the graph{}",
-                     base::joined(alike.begin()->second, " and "),
-                     more > 0 ? fmt::format("; the same holds for {} more {} of points", more,
-                                            more == 1 ? "set" : "sets")
-                              : "");
+  return {
+      fmt::format("{} will have the same results, since their algorithm doesn't use the graph{}",
+                  base::joined(alike.begin()->second, " and "),
+                  more > 0 ? fmt::format("; the same holds for {} more {} of points", more,
+                                         more == 1 ? "set" : "sets")
+                           : "")};
 }
 
-std::vector<std::string> notes_on_graphs(const Batch& batch) {
-  std::vector<std::string> notes = {note_on_unused_graphs(batch)};
-  std::erase(notes, "");
-  return notes;
-}
-
-std::vector<std::string> check_points(const Batch& batch) {
-  std::vector<std::string> notes, missing;
+std::vector<base::Note> check_points(const Batch& batch) {
+  std::vector<base::Note> notes, missing;
   scenarios::PointProblems problems("");
   struct Repeated {
-    std::string note, first_point;
+    base::Note note;
+    std::string first_point;
     int others = -1;
   };
-  std::map<std::string, Repeated> repeated;                                   // by pattern
+  std::map<NoteFact, Repeated> repeated;
   std::map<std::string, Findings> of_gossip;                                  // by gossip_of()
   std::map<std::string, std::map<std::string, const PlannedRun*>> workloads;  // by data_of()
   for (const PlannedRun& run : batch.runs) {
@@ -270,9 +266,8 @@ std::vector<std::string> check_points(const Batch& batch) {
     const scenarios::SweepPoint& point = batch.point_of(run);
     const auto [kind, added] = of_gossip.try_emplace(gossip_of(run.scenario));
     if (added) kind->second = problems_of(run.scenario, Depth::kGossip);
-    for (const std::string& note : kind->second.notes)
-      ++repeated.try_emplace(without_numbers(note), Repeated{note, point.name})
-            .first->second.others;
+    for (const base::Note& note : kind->second.notes)
+      ++repeated.try_emplace(fact_of(note), Repeated{note, point.name}).first->second.others;
     add_located(problems, point, kind->second.problems);
     if (needs_learner(run.scenario))
       workloads[data_of(run.scenario)].try_emplace(workload_of(run.scenario), &run);
@@ -287,9 +282,11 @@ std::vector<std::string> check_points(const Batch& batch) {
       add_located(problems, batch.point_of(*run), data.misfits(run->scenario));
   }
   problems.throw_if_any(batch.points.size());
-  for (const auto& [pattern, one] : repeated)
-    notes.push_back(with_run(one.note, one.first_point, one.others));
-  for (std::string& note : notes_on_graphs(batch)) notes.push_back(std::move(note));
+  // The key of each lets a sweep recognize it when a run repeats it.
+  for (const auto& [fact, one] : repeated)
+    notes.emplace_back(with_run(one.note.text, one.first_point, one.others), fact.first,
+                       fact.second);
+  std::ranges::copy(notes_on_graphs(batch), std::back_inserter(notes));
   notes.insert(notes.end(), missing.begin(), missing.end());
   return notes;
 }

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/note.h"
 #include "run/plan.h"
 #include "scenarios/loading/sweep.h"
 
@@ -53,13 +54,11 @@ std::vector<double> saved_fractions(const Batch& batch);
 /// InputError if a topology can't be built or a configuration is unsupported (run/problems.h).
 /// Returns warnings about gossip that won't converge to the average and about missing data, each
 /// with the first affected point.
-std::vector<std::string> check_points(const Batch& batch);
+std::vector<base::Note> check_points(const Batch& batch);
 
 /// Returns a warning that names points that differ only in a topology that their algorithm doesn't
-/// use, or an empty string if there are none.
-std::string note_on_unused_graphs(const Batch& batch);
-/// Returns that warning as a list, which may be empty.
-std::vector<std::string> notes_on_graphs(const Batch& batch);
+/// use, or no note.
+std::vector<base::Note> notes_on_graphs(const Batch& batch);
 
 struct PilotReport {
   std::size_t phase;

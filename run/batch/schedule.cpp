@@ -204,8 +204,8 @@ bool has_reached_goal(const PlannedRun& run) {
   return has_completed(run) || run.state.status == RunStatus::kPaused;
 }
 
-std::vector<std::string> stored_notes(const PlannedRun& run) {
-  std::vector<std::string> notes;
+std::vector<base::Note> stored_notes(const PlannedRun& run) {
+  std::vector<base::Note> notes;
   base::AllProblems ignored;  // the run's status says why it has no readable result
   ignored.of([&] { notes = results::read_description(run.output).notes; });
   return notes;

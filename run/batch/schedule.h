@@ -30,6 +30,7 @@
 #include <string>
 #include <vector>
 
+#include "base/note.h"
 #include "run/batch/shared_folder.h"
 #include "run/plan.h"
 
@@ -116,7 +117,7 @@ class Schedule {
 bool has_reached_goal(const PlannedRun& run);
 
 /// Returns the notes that the run's result has stored; none if it is missing or unreadable.
-std::vector<std::string> stored_notes(const PlannedRun& run);
+std::vector<base::Note> stored_notes(const PlannedRun& run);
 
 /// Returns the path of the run's scenario, with which users can repeat it.
 std::filesystem::path scenario_file(const PlannedRun& run);

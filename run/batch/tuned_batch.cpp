@@ -32,17 +32,18 @@ void note_others(const Batch& batch, const fs::path& folder, const BatchRequest&
                                              !own.contains(file.filename()))
       others.insert(file.filename());
   if (!others.empty())
-    request.note(fmt::format("{} {} in {}, but not part of this sweep, such as {}", others.size(),
-                             others.size() == 1 ? "result is" : "results are", folder.string(),
-                             others.begin()->string()));
+    request.note({fmt::format("{} {} in {}, but not part of this sweep, such as {}", others.size(),
+                              others.size() == 1 ? "result is" : "results are", folder.string(),
+                              others.begin()->string()),
+                  base::NoteKind::kOtherResults});
 }
 
 Batch checked_plan(std::vector<scenarios::SweepPoint> points, const fs::path& folder,
                    const BatchRequest& request) {
   Batch batch = request.plan(std::move(points), request.existing);
-  const std::vector<std::string> notes = request.check(batch);
+  const std::vector<base::Note> notes = request.check(batch);
   if (request.sweep.only.empty()) note_others(batch, folder, request);
-  for (const std::string& note : notes) request.note(note);
+  for (const base::Note& note : notes) request.note(note);
   return batch;
 }
 

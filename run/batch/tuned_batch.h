@@ -31,9 +31,9 @@ struct BatchRequest {
   /// Plans the trials or the points. A caller with a custom model puts it into the scenarios here.
   std::function<Batch(std::vector<scenarios::SweepPoint>, const Existing&)> plan = plan_batch;
   /// Validates what was planned, and returns notes.
-  std::function<std::vector<std::string>(const Batch&)> check = check_points;
+  std::function<std::vector<base::Note>(const Batch&)> check = check_points;
   /// Receives notes for the user.
-  std::function<void(const std::string&)> note = [](const std::string&) {};
+  std::function<void(const base::Note&)> note = [](const base::Note&) {};
 };
 
 /// A batch and the trial runs that choose its hyperparameters.

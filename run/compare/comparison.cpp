@@ -7,6 +7,7 @@
 #include <cmath>
 #include <functional>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <utility>
 
 #include "analysis/aligned_text.h"
@@ -217,20 +218,22 @@ class ComparisonWriter {
   }
 
  private:
+  // A method that was ruled out by its time alone has the notes on that time.
   void add_notes_of_runs(Lines& caveats) const {
-    Lines seen;
+    const auto notes_of = [&](const MethodAnswer& row) {
+      return row.measured ? row.measured->notes : trials_.timing_notes(row.method);
+    };
+    std::set<std::string> seen;
     for (const MethodAnswer& row : answer_.methods)
-      for (const std::string& note : row.measured ? row.measured->notes : Lines()) {
-        if (std::ranges::count(seen, note) > 0) continue;
-        seen.push_back(note);
+      for (const base::Note& note : notes_of(row)) {
+        if (note.kind == base::NoteKind::kUntrained || !seen.insert(note.text).second) continue;
         const auto lacks_it = [&](const MethodAnswer& one) {
-          return !one.measured || std::ranges::count(one.measured->notes, note) == 0;
+          return std::ranges::count(notes_of(one), note.text, &base::Note::text) == 0;
         };
-        // A hyperparameter may be meant for another method.
-        if (note.find(kUnreadNote) != std::string::npos &&
+        if (note.kind == base::NoteKind::kUnusedByMethod &&
             std::ranges::any_of(answer_.methods, lacks_it))
           continue;
-        caveats.push_back(fmt::format("{}: {}.", names_where(std::not_fn(lacks_it)), note));
+        caveats.push_back(fmt::format("{}: {}.", names_where(std::not_fn(lacks_it)), note.text));
       }
   }
 

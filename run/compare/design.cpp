@@ -157,7 +157,7 @@ GivenMethods load_methods(scenarios::SweepRequest sweep) {
     base::refuse_file(file, "has a table [tune], but a comparison tunes the learning rate itself",
                       "remove it; to try other hyperparameters, give an arm axes");
   GivenMethods given{(sweep.file.parent_path() / parsed.base).string(), {}, {}};
-  for (const scenarios::SweepPoint& point : scenarios::load_sweep(sweep)) {
+  for (const scenarios::SweepPoint& point : scenarios::load_sweep(sweep, &given.notes)) {
     if (point.name != point.name_without_seed && !point.name_without_seed.empty())
       base::refuse_file(file, "varies the seed, but a comparison chooses its own seeds",
                         "remove that axis, and use the option seeds");
@@ -195,6 +195,7 @@ ComparisonDesign design_comparison(GivenMethods given, ComparisonOptions options
   options.defaults |= given.methods.empty();
   ComparisonDesign design{options, check_criterion(options, given.base), given.file, given.base,
                           std::move(given.methods)};
+  design.notes = std::move(given.notes);
   read_budget(design);
   std::vector<double>& lengths = design.options.lengths;
   if (lengths.empty()) lengths = {0.6, 0.8, 1.25, 1.6, 2, 2.8, 4};

@@ -58,6 +58,7 @@ struct GivenMethods {
   std::string file;  ///< names the scenario in messages
   scenarios::Scenario base;
   std::vector<Method> methods;
+  std::vector<std::string> notes = {};  ///< from loading them
 };
 
 /// Returns the points of a sweep as methods; it has none without arms and axes, or if the file is a
@@ -72,6 +73,7 @@ struct ComparisonDesign {
   std::vector<Method> methods;  ///< the baseline first; without the built-in list
   std::optional<base::Duration> time = {};
   std::optional<base::Bytes> traffic = {};
+  std::vector<std::string> notes = {};  ///< GivenMethods::notes
 
   bool has_budget() const { return time || traffic; }
   std::vector<std::uint64_t> search_seeds() const;

@@ -42,6 +42,7 @@ class MethodSearch {
       : design_(design), trials_(trials), baseline_(design.methods.front()) {}
 
   ComparisonAnswer answer() && {
+    for (const std::string& note : design_.notes) note_once(note + ".");
     std::vector<Method> others(design_.methods.begin() + 1, design_.methods.end());
     if (design_.options.defaults)
       for (Method& method :

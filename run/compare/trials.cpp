@@ -14,8 +14,6 @@
 #include "base/option_names.h"
 #include "run/answers/answer_files.h"
 #include "run/assembly/assemble.h"
-#include "run/notes/notes.h"
-#include "run/notes/starvation.h"
 #include "run/result_header.h"
 #include "run/timing/retiming.h"
 #include "scenarios/loading/load.h"
@@ -84,17 +82,6 @@ bool has_random_times(const Method& method) {
 std::string rate_label(double rate) {
   const std::string whole = fmt::format("{}", rate), rounded = fmt::format("{:.4g}", rate);
   return whole == rounded ? whole : rounded + "-" + short_hash(whole);
-}
-
-bool has_any(const std::string& note, std::initializer_list<std::string_view> parts) {
-  return std::ranges::any_of(parts,
-                             [&](auto part) { return note.find(part) != std::string::npos; });
-}
-
-bool is_caused_by_trials(const std::string& note) {
-  return has_any(note, {"but not part of this sweep", "timing-only run", "no complete result",
-                        "cluster.network.bucket has no effect", "since no gradient is clipped",
-                        "since the run builds no model"});
 }
 
 ResultFile read_trial(const fs::path& path) {
@@ -285,8 +272,10 @@ double ComparisonTrials::value_of(const ResultFile& file) {
 std::vector<fs::path> ComparisonTrials::timings(const Method& method, std::int64_t steps) {
   std::vector<std::uint64_t> seeds = design_.fresh_seeds();
   if (!has_random_times(method)) seeds.resize(1);
-  return run(method, Purpose::kTiming, {{steps, method.scenario.optimizer.learning_rate.peak}},
-             seeds);
+  const auto paths =
+      run(method, Purpose::kTiming, {{steps, method.scenario.optimizer.learning_rate.peak}}, seeds);
+  timing_notes_[method.name] = read_trial(paths.front()).notes;
+  return paths;
 }
 
 double ComparisonTrials::least_seconds(const Method& method, std::int64_t steps) {
@@ -353,10 +342,11 @@ Measured ComparisonTrials::measure(const Method& method, std::int64_t steps, dou
     add_to_curve(measured, course_of(training, criterion_.metric), timing, own.seconds, share);
     if (s > 0) continue;
     measured.first_seconds = own.seconds;
-    for (const ResultFile* file : {&training, &timing})
-      for (const std::string& note : file->notes)
-        if (!is_caused_by_trials(note) && std::ranges::count(measured.notes, note) == 0)
-          measured.notes.push_back(note);
+    measured.notes = training.notes;
+    if (method.coupling != Coupling::kNone) continue;
+    // This training ran on another cluster.
+    std::erase_if(measured.notes, [](auto& note) { return note.kind == base::NoteKind::kTimes; });
+    measured.notes.insert(measured.notes.end(), timing.notes.begin(), timing.notes.end());
   }
   return measured;
 }
@@ -368,9 +358,9 @@ Scenario ComparisonTrials::scenario_of(const Method& method, const Measured& mea
   return scenario;
 }
 
-bool is_noise_of_trials(const std::string& note) {
-  return is_caused_by_trials(note) ||
-         has_any(note, {kStarvedNote, kStaleNote, kUnreadNote, "callbacks aren't called"});
+std::vector<base::Note> ComparisonTrials::timing_notes(const Method& method) const {
+  return timing_notes_.contains(method.name) ? timing_notes_.at(method.name)
+                                             : std::vector<base::Note>();
 }
 
 }  // namespace consim::run

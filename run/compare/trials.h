@@ -19,7 +19,6 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -55,7 +54,7 @@ struct Measured {
   RunCost cost = {};                ///< the mean over the seeds
   double first_seconds = 0;         ///< the time with the first seed
   std::vector<double> curve_seconds = {}, curve_values = {};  ///< means at each evaluation
-  std::vector<std::string> notes = {};                        ///< those of the first seed's runs
+  std::vector<base::Note> notes = {};                         ///< those of the first seed's runs
 };
 
 class ComparisonTrials {
@@ -86,6 +85,8 @@ class ComparisonTrials {
                              const std::vector<double>& rates,
                              const std::vector<std::uint64_t>& seeds);
   Measured measure(const Method& method, std::int64_t steps, double rate);
+  /// Returns the notes of a method's latest timing-only run, if it has one.
+  std::vector<base::Note> timing_notes(const Method& method) const;
   /// Returns the scenario that repeats the first of these runs on the real cluster.
   scenarios::Scenario scenario_of(const Method& method, const Measured& measured) const;
   /// Returns the first search run with these values, which scores() has executed.
@@ -116,13 +117,13 @@ class ComparisonTrials {
   Criterion criterion_;
   std::map<std::filesystem::path, std::int64_t>
       trained_steps_;  ///< of every run so far; 0 if timing-only
+  std::map<std::string, std::vector<base::Note>> timing_notes_;  ///< by method
 };
-
-/// Is in the note on a hyperparameter of custom code that a run hasn't read.
-inline constexpr std::string_view kUnreadNote = "since no function has read it";
 
 /// Returns whether a note of a trial or its sweep is about the comparison's own doing, or is left
 /// to the answer.
-bool is_noise_of_trials(const std::string& note);
+inline bool is_noise_of_trials(const base::Note& note) {
+  return note.kind != base::NoteKind::kCaveat;
+}
 
 }  // namespace consim::run

@@ -71,7 +71,7 @@ void make_shareable(results::ResultFile& file) {
   // The stored text is kept if possible, since today's has keys that the run didn't know.
   file.scenario = without_secrets(scenario) == scenario ? shareable(file.scenario, scenario, folder)
                                                         : shareable_toml(scenario, folder);
-  for (std::string& note : file.notes) note = shareable(note, scenario, folder);
+  for (base::Note& note : file.notes) note.text = shareable(note.text, scenario, folder);
 }
 
 std::vector<std::string> with_short_paths(std::vector<std::string> values) {

@@ -9,6 +9,7 @@
 #include <variant>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "run/assembly/network.h"
 #include "run/assembly/overlap.h"
 
@@ -68,7 +69,7 @@ class IdleValues {
     if (!scenario.run.timing_only && !parts.learning_rate.given) check_schedules();
   }
 
-  const std::vector<std::string>& notes() const { return notes_; }
+  const std::vector<base::Note>& notes() const { return notes_; }
 
  private:
   using Keys = std::vector<std::pair<std::string_view, bool>>;  // names, and whether they are idle
@@ -77,7 +78,11 @@ class IdleValues {
     std::vector<std::string> names;
     for (const auto& [name, is_idle] : keys)
       if (is_idle) names.push_back(table + std::string(name));
-    if (!names.empty()) notes_.push_back(base::no_effect(names, cause));
+    if (!names.empty()) add_note(base::joined(names, ", "), base::no_effect(names, cause));
+  }
+
+  void add_note(const std::string& key, const std::string& text) {
+    notes_.emplace_back(text, base::NoteKind::kCaveat, key);
   }
 
   int node_count() const { return parts_.machine.cluster.nodes; }
@@ -217,9 +222,9 @@ class IdleValues {
     const RunConfig& run = scenario_.run;
     const auto check = [&](const char* key, std::int64_t steps, const char* outcome) {
       if (steps > length_.steps)
-        notes_.push_back(
-            fmt::format("run.{} gives an interval of {} steps, but the run has {}, so {}", key,
-                        steps, length_.steps, outcome));
+        add_note(fmt::format("run.{}", key),
+                 fmt::format("run.{} gives an interval of {} steps, but the run has {}, so {}", key,
+                             steps, length_.steps, outcome));
     };
     check("record_every_steps", run.record_every_steps, "only its last step is recorded");
     check(run.checkpoint_every_steps ? "checkpoint_every_steps" : "checkpoint_every_epochs",
@@ -248,12 +253,14 @@ class IdleValues {
     const char* const key = rate.warmup_steps ? "warmup_steps" : "warmup_epochs";
     const bool is_stepwise = rate.schedule == sim::Decay::kSteps;
     if (warmup >= steps && rate.warmup_from != rate.peak)
-      return notes_.push_back(fmt::format(
-          "{}{} gives a warm-up of {:.0f} steps, but the run has {}, so the learning rate never "
-          "reaches its peak{}",
-          table, key, std::ceil(warmup), length_.steps,
-          !rate.decay_at.empty() ? " and decay_at never applies"
-                                 : (is_stepwise ? "" : " and the schedule never begins")));
+      return add_note(table + "warmup",
+                      fmt::format("{}{} gives a warm-up of {:.0f} steps, but the run has {}, so "
+                                  "the learning rate never "
+                                  "reaches its peak{}",
+                                  table, key, std::ceil(warmup), length_.steps,
+                                  !rate.decay_at.empty()
+                                      ? " and decay_at never applies"
+                                      : (is_stepwise ? "" : " and the schedule never begins")));
     add(table,
         {{key,
           is_stepwise && rate.decay_at.empty() && warmup > 0 && rate.warmup_from == rate.peak}},
@@ -290,12 +297,12 @@ class IdleValues {
   const Scenario& scenario_;
   const Assembly& parts_;
   sim::RunLength length_;
-  std::vector<std::string> notes_;
+  std::vector<base::Note> notes_;
 };
 
 }  // namespace
 
-std::vector<std::string> idle_values(const Scenario& scenario, const Assembly& parts) {
+std::vector<base::Note> idle_values(const Scenario& scenario, const Assembly& parts) {
   return IdleValues(scenario, parts).notes();
 }
 

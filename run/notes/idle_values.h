@@ -3,7 +3,7 @@
 // another key disables, whatever their values are.
 //
 //   idle_values(scenario, assemble(scenario));
-//   // {"cluster.stragglers has no effect, since 0.1 of 4 nodes rounds to no node"}
+//   // {Note("cluster.stragglers has no effect, since 0.1 of 4 nodes rounds to no node")}
 //
 // Steps are compared with the run's full length, so a pilot gets no notes of its own.
 #pragma once
@@ -11,13 +11,14 @@
 #include <string>
 #include <vector>
 
+#include "base/note.h"
 #include "base/time.h"
 #include "run/assembly/assembly.h"
 #include "scenarios/config/scenario.h"
 
 namespace consim::run {
 
-std::vector<std::string> idle_values(const scenarios::Scenario& scenario, const Assembly& parts);
+std::vector<base::Note> idle_values(const scenarios::Scenario& scenario, const Assembly& parts);
 
 /// Returns a note on the outages that a complete run has missed because it ended at `end`, or "".
 std::string missed_outages_note(const scenarios::Scenario& scenario, base::Time end);

@@ -7,24 +7,21 @@
 
 namespace consim::run {
 
-void NoteSink::add(const std::string& note) {
-  if (note.empty() || std::ranges::count(notes_, note) > 0) return;
+void NoteSink::add(const base::Note& note) {
+  if (note.text.empty() || std::ranges::count(notes_, note.text, &base::Note::text) > 0) return;
   notes_.push_back(note);
   mention(note);
   store();
 }
 
-void NoteSink::add_all(const std::vector<std::string>& notes) {
-  for (const std::string& note : notes) add(note);
-}
-
-void NoteSink::mention(const std::string& remark) {
-  if (remark.empty() || std::ranges::count(reported_, remark) > 0) return;
+void NoteSink::mention(const base::Note& remark) {
+  if (remark.text.empty() || std::ranges::count(reported_, remark.text, &base::Note::text) > 0)
+    return;
   reported_.push_back(remark);
-  if (report_) report_(remark);
+  if (report_) report_(remark.text);
 }
 
-const std::vector<std::string>& NoteSink::for_writer() {
+const std::vector<base::Note>& NoteSink::for_writer() {
   stored_ = notes_.size();
   return notes_;
 }

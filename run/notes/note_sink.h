@@ -1,9 +1,9 @@
 // The one path of a run's notes to the user and into the result file.
 //
 //   const auto notes = std::make_shared<NoteSink>(print);
-//   notes->add("threads has no effect, since …");          // reported now, stored by the run
+//   notes->add({"threads has no effect, since …"});        // reported now, stored by the run
 //   Run(scenario, {.output = "ring.h5", .notes = notes}).execute();
-//   notes->add("params.mu has no effect, since …");        // reported and stored now
+//   notes->add({"params.mu has no effect, since …"});      // reported and stored now
 //
 // Each text is reported once, when it first arrives. Empty texts are ignored. A sink serves one
 // result, and one thread at a time.
@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/note.h"
 #include "run/options.h"
 
 namespace consim::run {
@@ -27,16 +28,19 @@ class NoteSink {
   explicit NoteSink(std::function<void(const std::string&)> report) : report_(std::move(report)) {}
 
   /// Reports a note, and keeps it for the result.
-  void add(const std::string& note);
-  void add_all(const std::vector<std::string>& notes);
+  void add(const base::Note& note);
+  /// Adds a range of notes or texts.
+  void add_all(const auto& notes) {
+    for (const auto& note : notes) add(note);
+  }
   /// Reports a remark on this execution that says nothing about the result, such as that a pilot
   /// runs first. It isn't stored.
-  void mention(const std::string& remark);
+  void mention(const base::Note& remark);
 
   /// Returns all notes and remarks, in the order of their arrival.
-  const std::vector<std::string>& reported() const { return reported_; }
+  const std::vector<base::Note>& reported() const { return reported_; }
   /// Returns all notes, for the writer of the result. They count as stored from now on.
-  const std::vector<std::string>& for_writer();
+  const std::vector<base::Note>& for_writer();
   /// Stores the remaining notes, and all later ones, in a result that its writer has closed.
   void use_result(const std::filesystem::path& result);
 
@@ -44,7 +48,7 @@ class NoteSink {
   void store();
 
   std::function<void(const std::string&)> report_;
-  std::vector<std::string> reported_, notes_;
+  std::vector<base::Note> reported_, notes_;
   std::size_t stored_ = 0;        ///< number of notes that the result has
   std::filesystem::path result_;  ///< empty until it is closed
 };

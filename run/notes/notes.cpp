@@ -40,15 +40,17 @@ std::vector<std::string> silent_edges(const Scenario& scenario, const Assembly& 
 
 }  // namespace
 
-std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& parts) {
-  std::vector<std::string> notes;
-  const auto add = [&](const std::string& note) {
-    if (!note.empty() && std::ranges::find(notes, note) == notes.end()) notes.push_back(note);
+std::vector<base::Note> notes_on(const Scenario& scenario, const Assembly& parts) {
+  using enum base::NoteKind;
+  std::vector<base::Note> notes;
+  const auto add = [&](const base::Note& note) {
+    if (!note.text.empty() && std::ranges::count(notes, note.text, &base::Note::text) == 0)
+      notes.push_back(note);
   };
   std::vector<SharedTopology> graphs;
   for (const PhaseParts& phase : parts.phases) graphs.push_back(phase.topology);
   add(gossip_note(scenario, graphs));
-  for (const std::string& note : round_notes(parts)) add(note);
+  std::ranges::for_each(round_notes(parts), add);
   for (const sim::MembershipSpan& stay : parts.machine.cluster.stays)
     if (stay.from >= parts.plan.steps)
       add(fmt::format("cluster.members: node {} never joins, since the run has only {} steps",
@@ -56,16 +58,17 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
     else if (stay.until && *stay.until > parts.plan.steps)
       add(fmt::format("cluster.members: node {} never leaves, since the run has only {} steps",
                       stay.node, parts.plan.steps));
-  for (const std::string& note : silent_edges(scenario, parts)) add(note);
-  for (const std::string& note : unused_keys(scenario, parts)) add(note);
-  for (const std::string& note : idle_values(scenario, parts)) add(note);
-  for (const std::string& note : algorithm_notes(scenario, parts)) add(note);
-  for (const std::string& note : federated_notes(scenario, parts)) add(note);
-  for (const std::string& note : private_state_notes(scenario, parts)) add(note);
-  for (const std::string& note : tied_name_notes(scenario, parts)) add(note);
-  add(range_note(parts));
+  std::ranges::for_each(silent_edges(scenario, parts), add);
+  std::ranges::for_each(unused_keys(scenario, parts), add);
+  std::ranges::for_each(idle_values(scenario, parts), add);
+  std::ranges::for_each(client_speed_notes(scenario), add);
+  for (const auto on_training :
+       {algorithm_notes, federated_notes, private_state_notes, tied_name_notes})
+    for (const std::string& text : on_training(scenario, parts))
+      add({text, scenario.run.timing_only ? kUntrained : kCaveat});
+  add({range_note(parts), kTimes});
   add(parts.machine.data_note);
-  for (const std::string& note : fabric_notes(scenario.cluster.network)) add(note);
+  std::ranges::for_each(fabric_notes(scenario.cluster.network), add);
   for (const SharedTopology& topology : graphs) {
     add(topologies::facts(topology->spec).note);
     if (const auto* matcha = std::get_if<topologies::Matcha>(&topology->spec.family);

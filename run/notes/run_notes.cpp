@@ -26,8 +26,8 @@ std::string data_place_note(const Assembly& parts) {
 
 }  // namespace
 
-std::vector<std::string> first_notes(const scenarios::Scenario& scenario, const Assembly& parts) {
-  std::vector<std::string> notes = notes_on(scenario, parts);
+std::vector<base::Note> first_notes(const scenarios::Scenario& scenario, const Assembly& parts) {
+  std::vector<base::Note> notes = notes_on(scenario, parts);
   if (const std::string place = data_place_note(parts); !place.empty()) notes.push_back(place);
   if (parts.machine.learner)
     for (const std::string& note : parts.machine.learner->notes()) notes.push_back(note);

@@ -18,7 +18,7 @@ inline constexpr const char* kLostCurves =
 
 /// Returns all notes that are known before the first step: those of notes_on() and of the learner,
 /// and a warning if the data comes from a fallback location.
-std::vector<std::string> first_notes(const scenarios::Scenario& scenario, const Assembly& parts);
+std::vector<base::Note> first_notes(const scenarios::Scenario& scenario, const Assembly& parts);
 
 /// Describes how the numerics of a checkpoint differ from those of this build.
 std::string other_build_note(const std::filesystem::path& checkpoint,

@@ -23,9 +23,9 @@ sim::Cluster on_ideal_network(const sim::Cluster& cluster) {
 
 }  // namespace
 
-std::vector<std::string> starvation_notes(const Assembly& parts,
-                                          const std::vector<std::int64_t>& variable_bytes,
-                                          std::int64_t steps) {
+std::vector<base::Note> starvation_notes(const Assembly& parts,
+                                         const std::vector<std::int64_t>& variable_bytes,
+                                         std::int64_t steps) {
   constexpr std::int64_t kLocalSteps = 50'000, kPeriods = 50;
   constexpr double kFewExchanges = 0.8, kStaleSteps = 2;
   const scenarios::AlgorithmConfig& algorithm = parts.phases.front().algorithm;
@@ -36,16 +36,20 @@ std::vector<std::string> starvation_notes(const Assembly& parts,
   steps = std::min(steps, std::max(kLocalSteps / cluster.nodes, kPeriods * rule->period()));
   const Retimed real = run_watched(parts, cluster, variable_bytes, steps);
   const Retimed ideal = run_watched(parts, on_ideal_network(cluster), variable_bytes, steps);
-  std::vector<std::string> notes;
+  std::vector<base::Note> notes;
   if (real.exchanges < kFewExchanges * ideal.exchanges)
-    notes.push_back(fmt::format(
-        "{} of exchanges: a node completes {:.3g} per step, and would complete {:.3g} on an ideal "
-        "network. Nodes don't wait for them, so the network costs consensus instead of time",
-        kStarvedNote, real.exchanges, ideal.exchanges));
+    notes.emplace_back(
+        fmt::format("the asynchronous algorithm is starved of exchanges: a node completes {:.3g} "
+                    "per step, and would complete {:.3g} on an ideal network. Nodes don't wait for "
+                    "them, so the network costs consensus instead of time",
+                    real.exchanges, ideal.exchanges),
+        base::NoteKind::kTimes, kStarvedKey);
   if (real.staleness >= ideal.staleness + kStaleSteps)
-    notes.push_back(fmt::format(
-        "{}: in the first {} steps, a message is on average {:.3g} steps old when it arrives",
-        kStaleNote, steps, real.staleness));
+    notes.emplace_back(
+        fmt::format("the asynchronous nodes mix stale models: in the first {} steps, a message is "
+                    "on average {:.3g} steps old when it arrives",
+                    steps, real.staleness),
+        base::NoteKind::kTimes, kStaleKey);
   return notes;
 }
 

@@ -9,23 +9,21 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
-#include <string_view>
 #include <vector>
 
+#include "base/note.h"
 #include "run/assembly/assembly.h"
 
 namespace consim::run {
 
-/// The beginnings of the two notes, which identify them among those that a result has stored.
-inline constexpr std::string_view kStarvedNote = "the asynchronous algorithm is starved";
-inline constexpr std::string_view kStaleNote = "the asynchronous nodes mix stale models";
+/// The keys of the two notes.
+inline constexpr const char *kStarvedKey = "starved", *kStaleKey = "stale";
 
 /// Returns the notes on a run of `steps` steps. There are none for a synchronous algorithm or a
 /// custom one, whose code must not see further runs. The arguments and errors are those of
 /// run_watched() (run/assembly/dry_run.h).
-std::vector<std::string> starvation_notes(const Assembly& parts,
-                                          const std::vector<std::int64_t>& variable_bytes,
-                                          std::int64_t steps);
+std::vector<base::Note> starvation_notes(const Assembly& parts,
+                                         const std::vector<std::int64_t>& variable_bytes,
+                                         std::int64_t steps);
 
 }  // namespace consim::run

@@ -9,6 +9,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/joined.h"
 #include "run/assembly/client_results.h"
 #include "run/assembly/overlap.h"
 #include "run/resume/extension.h"
@@ -39,17 +40,19 @@ class UnusedKeys {
       add("output.", {{"extendable", scenario.output.extendable}}, cause);
   }
 
-  const std::vector<std::string>& notes() const { return notes_; }
+  const std::vector<base::Note>& notes() const { return notes_; }
 
  private:
   using Keys = std::vector<std::pair<std::string_view, bool>>;  // names, and whether they are set
 
-  void add(const std::string& table, const Keys& keys, const std::string& cause) {
+  void add(const std::string& table, const Keys& keys, const std::string& cause,
+           base::NoteKind kind = base::NoteKind::kCaveat) {
     std::vector<std::string> names;
     for (const auto& [name, is_set] : keys)
       if (std::string key = table + std::string(name); is_set && reported_.insert(key).second)
         names.push_back(std::move(key));
-    if (!names.empty()) notes_.push_back(no_effect(names, cause));
+    if (!names.empty())
+      notes_.emplace_back(no_effect(names, cause), kind, base::joined(names, ", "));
   }
 
   template <class Table, class Value>
@@ -170,7 +173,7 @@ class UnusedKeys {
            {"workload.partition", is_set(*workload, &NetworkWorkload::partition) &&
                                       parts_.machine.client_batches.empty()},
            {"workload.start_from", workload->start_from.has_value()}});
-    add("", keys, "a timing-only run doesn't train or evaluate");
+    add("", keys, "a timing-only run doesn't train or evaluate", base::NoteKind::kUntrained);
   }
 
   void check_evaluation() {
@@ -218,7 +221,8 @@ class UnusedKeys {
             "it applies only to the Python package on CPUs");
     } else if (cluster.step_time && !may_overlap()) {
       add("workload.", micro_batch,
-          "cluster.step_time sets the compute time of this timing-only run");
+          "cluster.step_time sets the compute time of this timing-only run",
+          base::NoteKind::kUntrained);
     }
   }
 
@@ -358,7 +362,8 @@ class UnusedKeys {
                 "waits for the whole gradient"
               : "the algorithm doesn't average gradients, and doesn't gossip each layer right "
                 "after its gradient; for DDP, use \"allreduce\", and in a custom rule, set "
-                "adapts_by_layer");
+                "adapts_by_layer",
+          base::NoteKind::kUnusedByMethod);
     if (network.loss.probability == 0)
       add(table,
           {{"loss.kind", is_set(network.loss, &sim::Loss::kind)},
@@ -369,12 +374,12 @@ class UnusedKeys {
   const Scenario& scenario_;
   const Assembly& parts_;
   std::set<std::string> reported_;
-  std::vector<std::string> notes_;
+  std::vector<base::Note> notes_;
 };
 
 }  // namespace
 
-std::vector<std::string> unused_keys(const Scenario& scenario, const Assembly& parts) {
+std::vector<base::Note> unused_keys(const Scenario& scenario, const Assembly& parts) {
   return UnusedKeys(scenario, parts).notes();
 }
 

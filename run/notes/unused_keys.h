@@ -1,7 +1,7 @@
 // Notes on keys that a scenario sets but that can't affect its run.
 //
 //   unused_keys(scenario, assemble(scenario));
-//   // {"run.translations has no effect, since the model doesn't translate"}
+//   // {Note("run.translations has no effect, since the model doesn't translate")}
 //
 // A key counts as set if it differs from its default, because a stored scenario lists all keys.
 // A key that every phase replaces also counts as set if an override has given it its default.
@@ -12,13 +12,14 @@
 #include <vector>
 
 #include "base/errors.h"
+#include "base/note.h"
 #include "run/assembly/assemble.h"
 #include "scenarios/config/scenario.h"
 
 namespace consim::run {
 
-/// Returns one note per cause. No key appears in more than one note.
-std::vector<std::string> unused_keys(const scenarios::Scenario& scenario, const Assembly& parts);
+/// Returns one note per cause, with the names as its key. No key appears in more than one note.
+std::vector<base::Note> unused_keys(const scenarios::Scenario& scenario, const Assembly& parts);
 
 using base::no_effect;
 

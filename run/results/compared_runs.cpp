@@ -342,15 +342,15 @@ std::vector<std::string> overshoot_notes(const std::vector<ComparedRun>& runs,
 
 std::vector<std::string> asynchronous_notes(const std::vector<ComparedRun>& runs) {
   std::vector<std::string> notes;
-  for (const std::string_view kind : {kStarvedNote, kStaleNote}) {
+  for (const char* key : {kStarvedKey, kStaleKey}) {
     std::string first;
     std::set<std::string> configs;
     std::vector<std::string> others;  // one seed of each further configuration
     for (const ComparedRun* run : all_parts(runs))
-      for (const std::string& note : run->file.notes) {
-        if (!note.starts_with(kind) || !configs.insert(config_of(*run)).second) continue;
+      for (const base::Note& note : run->file.notes) {
+        if (note.key != key || !configs.insert(config_of(*run)).second) continue;
         if (first.empty())
-          first = stem_of(*run) + ": " + note;
+          first = stem_of(*run) + ": " + note.text;
         else
           others.push_back(stem_of(*run));
       }

@@ -199,6 +199,7 @@ void check_arms(const StudyDesign& design) {
 }
 
 void add_notes(const StudySubject& subject, StudyDesign& design) {
+  design.notes.insert(design.notes.end(), subject.notes.begin(), subject.notes.end());
   const auto is_controlled = [](const StudiedPhase& phase) { return !phase.control.none(); };
   if (std::ranges::any_of(design.phases, is_controlled))
     design.notes.emplace_back(
@@ -278,8 +279,11 @@ StudySubject load_study_subject(const scenarios::NamedText& source,
   if (find_value(written, "base") != nullptr && find_value(written, "topology") == nullptr)
     base::refuse_file(file, "is a sweep, not a scenario",
                       "a study derives its own sweep, so pass the base scenario of this one");
-  return {file,
-          scenarios::parse_scenario(source.text, {file, source.file.parent_path()}, overrides)};
+  std::vector<std::string> notes;
+  return {
+      file,
+      scenarios::parse_scenario(source.text, {file, source.file.parent_path()}, overrides, &notes),
+      notes};
 }
 
 std::vector<std::uint64_t> StudyDesign::seeds(std::uint64_t offset) const {

@@ -55,6 +55,7 @@ struct StudyOptions : CriterionOptions {
 struct StudySubject {
   std::string file;  ///< names it in messages
   scenarios::Scenario scenario;
+  std::vector<std::string> notes = {};  ///< from loading it
 };
 
 /// Parses a scenario with "key=value" overrides. Throws InputError.

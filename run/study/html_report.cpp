@@ -95,7 +95,7 @@ void draw_topologies(const std::vector<ComparedRun>& runs, analysis::Report& rep
 void add_stored_notes(const std::vector<ComparedRun>& runs, analysis::Report& report) {
   std::map<std::string, std::set<std::string>> labels;
   for (const ComparedRun& run : runs)
-    for (const std::string& note : run.file.notes) labels[note].insert(run.row);
+    for (const base::Note& note : run.file.notes) labels[note.text].insert(run.row);
   for (const auto& [note, some] : labels)
     report.notes.push_back(some.size() == report.series.size()
                                ? note

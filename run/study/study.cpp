@@ -114,10 +114,10 @@ base::InputError Study::located(const base::InputError& error) const {
   return base::InputError(problems.all());
 }
 
-bool Study::has_caused(const std::string& note) const {
-  const auto has = [&](const char* part) { return note.find(part) != std::string::npos; };
-  return (answer_ && has("but not part of this sweep")) ||
-         has("cluster.network.bucket has no effect") || has("algorithm has no effect, since");
+// The study replaces the scenario's algorithm by those of its phases, and has an arm for buckets.
+bool Study::has_caused(const base::Note& note) const {
+  return (answer_ && note.kind == base::NoteKind::kOtherResults) || note.key == "algorithm" ||
+         (note.kind == base::NoteKind::kUnusedByMethod && note.key == "cluster.network.bucket");
 }
 
 void Study::write_sweep() const {

@@ -29,6 +29,7 @@
 
 #include "analysis/report.h"
 #include "base/errors.h"
+#include "base/note.h"
 #include "run/study/answer.h"
 #include "run/study/design.h"
 #include "scenarios/loading/sweep.h"
@@ -47,7 +48,7 @@ class Study {
   base::InputError located(const base::InputError& error) const;
   /// Returns whether a note is about the study's own doing, such as the baseline's unused buckets,
   /// or says what the answer says too.
-  bool has_caused(const std::string& note) const;
+  bool has_caused(const base::Note& note) const;
 
   /// Writes the sweep into its folder, which must exist, and removes an earlier answer. Call it
   /// once the sweep is known to fit the results that are there.

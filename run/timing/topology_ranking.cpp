@@ -347,7 +347,7 @@ LinkComparison compare_on_links(const RankingOptions& options, analysis::GossipC
 
 std::vector<std::string> graph_file_notes(const topologies::TopologySpec& spec) {
   const std::string note = facts(spec).note;
-  if (note.find(topologies::kReadingNote) == std::string::npos) return {};
+  if (note.empty() || files_of(spec).empty()) return {};
   return {to_string(spec) + ": " + note};
 }
 

@@ -71,9 +71,9 @@ bool runs_asynchronously(const scenarios::Scenario& scenario) {
 
 void note_starvation(analysis::Explanation& explanation, const results::ResultFile& file) {
   const Retiming run(file);
-  std::ranges::copy(
-      starvation_notes(run.parts(), file.cluster.variable_bytes, file.summary.totals.steps_done),
-      std::back_inserter(explanation.notes));
+  for (const base::Note& note :
+       starvation_notes(run.parts(), file.cluster.variable_bytes, file.summary.totals.steps_done))
+    explanation.notes.push_back(note.text);
 }
 
 void note_baseline(analysis::Explanation& explanation, const results::ResultFile& file,

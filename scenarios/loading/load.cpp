@@ -34,8 +34,7 @@ std::vector<std::string> sources(const std::string& file, std::size_t overrides)
 void throw_if_any(const Report& report) {
   std::vector<base::Problem> problems = report.sorted();
   for (base::Problem& problem : problems)
-    if (problem.suggestion.empty() && problem.what.starts_with("unknown key") &&
-        problem.allowed.find(" goes with ") == std::string::npos)
+    if (problem.suggestion.empty() && problem.is_stray_key)
       problem.suggestion = intended_key(problem.key);
   if (!problems.empty()) throw base::InputError(std::move(problems));
 }

@@ -386,13 +386,13 @@ void write_scenario(Hdf5Id file, const std::string& scenario) {
 }
 
 // The notes are bytes, since xarray's netcdf4 engine crashes on strings of fixed length.
-void reserve_notes(Hdf5Id file) {
-  const DatasetText& text = results::fixed_dataset("/", "notes");
-  const Handle dataset = create_dataset(
-      file, {text.name, text.units, text.description},
-      {.type = H5T_STD_U8LE, .extent = {results::kNotesBytes}, .is_contiguous = true});
+void reserve_notes(Hdf5Id file, std::string_view name, std::size_t bytes) {
+  const DatasetText& text = results::fixed_dataset("/", name);
+  const Handle dataset =
+      create_dataset(file, {text.name, text.units, text.description},
+                     {.type = H5T_STD_U8LE, .extent = {bytes}, .is_contiguous = true});
   make_scale(dataset.id(), text.name);
-  const std::string empty(results::kNotesBytes, '\0');
+  const std::string empty(bytes, '\0');
   require(H5Dwrite(dataset.id(), H5T_NATIVE_UINT8, H5S_ALL, H5S_ALL, H5P_DEFAULT, empty.data()),
           "reserve the notes");
 }
@@ -435,7 +435,8 @@ void write_header(const Handle& file, const ResultHeader& header) {
   }
   write_root(file.id(), header.attributes);
   write_scenario(file.id(), header.scenario);
-  reserve_notes(file.id());
+  reserve_notes(file.id(), "notes", results::kNotesBytes);
+  reserve_notes(file.id(), "note_kinds", results::kNoteKindsBytes);
   write_topology(file.id(), header.topology);
   write_work(file.id(), header.work);
   write_cluster(file.id(), header.cluster);

@@ -200,7 +200,7 @@ void ResultWriter::copy(const results::ResultFile& old, const ResumePoint& point
   }
 }
 
-void ResultWriter::add_notes(const std::vector<std::string>& notes) {
+void ResultWriter::add_notes(const std::vector<base::Note>& notes) {
   if (!file_ || notes.empty()) return;
   const results::QuietErrors quiet;
   try {

@@ -148,7 +148,7 @@ class ResultWriter {
   bool append(const MetricRow& row);
 
   /// Stores those of the notes that the file doesn't have yet. resume() keeps them.
-  void add_notes(const std::vector<std::string>& notes);
+  void add_notes(const std::vector<base::Note>& notes);
 
   /// Sets the totals, which the next flush stores.
   void set_totals(const Totals& totals) { totals_ = totals; }

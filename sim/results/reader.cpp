@@ -275,11 +275,16 @@ OptionalParts present_parts(Hdf5Id file) {
 void read_scenario(Inspection& inspection, ResultFile& result) {
   with_dataset(inspection, fixed_dataset("/", "scenario"),
                [&](const DatasetReader& reader) { result.scenario = reader.text(); });
-  result.notes = notes_in(result.summary.attributes.script_notes + '\n');  // of earlier versions
-  with_dataset(inspection, fixed_dataset("/", "notes"), [&](const DatasetReader& reader) {
-    const std::vector<std::int64_t> bytes = reader.integers();
-    result.notes = notes_in(std::string(bytes.begin(), bytes.end()));
-  });
+  const auto text_in = [&](std::string_view name) {
+    std::optional<std::string> text;
+    with_dataset(inspection, fixed_dataset("/", name), [&](const DatasetReader& reader) {
+      const std::vector<std::int64_t> bytes = reader.integers();
+      text.emplace(bytes.begin(), bytes.end());
+    });
+    return text;
+  };
+  const std::string earlier = result.summary.attributes.script_notes + '\n';  // before /notes
+  result.notes = notes_in(text_in("notes").value_or(earlier), text_in("note_kinds"));
 }
 
 void read_fixed(Inspection& inspection, ResultFile& result) {

@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "base/note.h"
 #include "base/npy_reader.h"
 #include "sim/results/file_access.h"
 #include "sim/results/header.h"
@@ -58,7 +59,7 @@ struct ResultFile {
   std::vector<NodeRow> nodes;               ///< empty until the run has ended
   std::vector<std::string> metrics = {};    ///< the names of the custom metrics
   std::vector<MetricRow> metric_rows = {};  ///< one for each evaluation, or none
-  std::vector<std::string> notes = {};      ///< caveats on the run, such as a key without effect
+  std::vector<base::Note> notes = {};       ///< caveats on the run, such as a key without effect
   ClusterRecord cluster = {};
   TimingRows timing = {};                     ///< empty until the run has ended
   std::vector<ClientRow> clients = {};        ///< empty until a run that evaluates them has ended

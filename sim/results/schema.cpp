@@ -12,6 +12,8 @@ constexpr auto kFixedDatasets = std::to_array<DatasetText>({
     {"/", "scenario", "1", "", "the fully resolved scenario (TOML); consim run FILE.h5 repeats it"},
     {"/", "notes", "1", "notes",
      "caveats on the run, one per line: UTF-8 bytes, padded with zeros to 64 KiB", true},
+    {"/", "note_kinds", "1", "note_kinds",
+     "lines of a note's number, kind and key, by which sweeps merge notes: bytes, to 2 KiB", true},
     {"topology", "edge", "1", "edge", "number of the edge, from 0"},
     {"topology", "end", "1", "end", "end of an edge: 0 its source, 1 its target"},
     {"topology", "edges", "1", "edge end", "nodes that the edge joins"},

@@ -84,6 +84,37 @@ class Comparisons(InFolder):
             consim.table("out/trainings", "simulated_seconds")
         self.assertIn("default cluster", " ".join(notes))
 
+    def test_a_comparison_and_a_study_show_the_notes_on_times_of_a_single_run(self):
+        # The butterfly is unchecked, and neither the link, the bucket, the window nor the jitter has an effect.
+        network = {"link": "ethernet-10g", "collective": "butterfly", "bucket": "1 GB", "window": "1 GB"}
+        cluster = {**SLOW, "jitter": {"kind": "lognormal", "sigma": 0}, "network": {**SLOW["network"], **network}}
+        with open("ring.toml", "w") as file:
+            file.write(consim._engine.toml({**QUADRATIC, "cluster": cluster, "optimizer": {"learning_rate": 0.05}}))
+
+        def command(*words):
+            done = subprocess.run([os.environ["CONSIM_PROGRAM"], *words], capture_output=True, text=True, check=True)
+            return done.stdout + done.stderr
+
+        alone = command("run", "ring.toml", "--set", "algorithm.kind=allreduce", "-o", "a.h5")
+        expected = [line.removeprefix("consim: ") for line in alone.splitlines() if line.startswith("consim: ")]
+        self.assertEqual(len(expected), 5, expected)
+        options = {"compare": {"lengths": [1], "rates": [0.05]}, "study": {"fractions": [0.5]}}
+        for name, own in options.items():
+            words = [f"--{key}={value}" for key, [value] in own.items()]
+            by_command = command(name, "ring.toml", "-o", name, "--seeds=2", *words)
+            with warned() as notes:  # it reuses the command's results, which have stored the kinds of their notes
+                answer = getattr(consim, name)("ring.toml", seeds=2, **own, output_dir=name)
+            for said in (by_command, " ".join([*notes, repr(answer)])):
+                said = " ".join(said.split())
+                self.assertEqual([note for note in expected if note not in said], [], name)
+                self.assertEqual(said.count("no effect"), 4, said)
+
+    def test_a_method_that_is_never_trained_has_the_notes_on_its_time(self):
+        arms = {"slow": {"algorithm.kind": "allreduce", "cluster.network": {"latency": "9 s", "collective": "butterfly"}}}
+        answer = consim.compare(QUADRATIC, arms=arms, **SMALL, output_dir="out")
+        self.assertEqual(list(self.folder.glob("out/*/slow-*-test*")), [])
+        self.assertRegex(" ".join(answer.caveats), "slow: the butterfly all-reduce was checked with")
+
     def test_the_command_and_an_executor_give_the_same_answer(self):
         with open("ring.toml", "w") as file:
             file.write(consim._engine.toml(QUADRATIC))

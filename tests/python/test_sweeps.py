@@ -181,20 +181,17 @@ class Sweeps(InFolder):
             warnings.simplefilter("error", consim.ConsimWarning)
             consim.sweep(QUADRATIC, axes=axes, output_dir="strict")
 
-    def test_only_numbers_make_no_difference_between_the_notes_of_two_runs(self):
+    def test_notes_of_two_runs_are_merged_by_their_key_and_never_by_their_wording(self):
         notes = consim._engine.SweepNotes()
-        for note, run, is_shown in (
-            ("phase.0: node 3 waits 0.5 s (20 %)", "a", True),
-            ("phase.0: node 5 waits 0.5 s (20 %)", "a", True),
-            ("phase.0: node 12 waits 1e-05 s (-7 %)", "b", False),
-            ("phase.1: node 3 waits 0.5 s (20 %)", "b", True),
-            ("bn1 is empty", "b", True),
-            ("bn2 is empty", "c", True),
-            ("bn2 is empty", "", False),
-            ("2 runs failed", "", True),
-            ("3 runs failed", "", True),
+        for text, key, run, is_shown in (
+            ("node 3 waits 0.5 s", "waits", "a", True),
+            ("all nodes wait for an hour", "waits", "b", False),
+            ("node 3 waits 0.5 s", "other", "b", True),
+            ("bn1 has 2 entries", "", "b", True),
+            ("bn1 has 3 entries", "", "c", True),
+            ("bn1 has 3 entries", "", "", False),
         ):
-            self.assertEqual(bool(notes.add(note, run)), is_shown, note)
+            self.assertEqual(bool(notes.add(consim._engine.Note(text, key=key), run)), is_shown, text)
         self.assertEqual([line.rpartition(" of ")[2] for line in notes.take_variants()], ["a; b"])
         self.assertEqual(notes.take_variants(), [])
 

@@ -215,7 +215,7 @@ BOOST_AUTO_TEST_CASE(each_phase_has_its_topology_or_the_scenarios) {
 
 std::string note_of(const std::string& more) {
   const Scenario scenario = load_with(more);
-  return fmt::format("{}", fmt::join(notes_on(scenario, assemble(scenario)), "; "));
+  return fmt::format("{}", fmt::join(texts_of(notes_on(scenario, assemble(scenario))), "; "));
 }
 
 constexpr const char* kReplacedTopology =

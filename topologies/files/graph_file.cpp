@@ -256,7 +256,7 @@ std::string reading_note(const FileGraph& file) {
     ignored.push_back(fmt::format("\"{}\"", file.unread[i].substr(0, 60)));
   if (file.unread.size() > kMaxListed) ignored.emplace_back("…");
   if (!ignored.empty()) parts.push_back(fmt::format("not read: {}", base::joined(ignored, ", ")));
-  return parts.empty() ? "" : fmt::format("{} {}", kReadingNote, base::joined(parts, ", "));
+  return parts.empty() ? "" : "in the file: " + base::joined(parts, ", ");
 }
 
 bool is_adjacency_list(const std::string& path) {

@@ -101,8 +101,6 @@ struct FileGraph {
 
 /// Lists what was dropped, merged, ignored or ambiguous in a file. Returns "" if nothing was.
 std::string reading_note(const FileGraph& file);
-/// How that note begins.
-inline constexpr const char* kReadingNote = "in the file:";
 
 /// Selects which edge attribute is read as the weight, and how it is parsed. In an edge list, it is
 /// the column with that name, or else the third field.

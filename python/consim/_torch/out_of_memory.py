@@ -19,12 +19,16 @@ _ADVICE = (
 )
 
 
+class OutOfMemoryError(_engine.InputError):
+    """A device lacks the memory for a run."""
+
+
 def check(error: BaseException) -> None:
     """Raises InputError with advice if the error reports a lack of memory."""
-    if isinstance(error, _engine.InputError) and str(error) == _ADVICE:
+    if isinstance(error, OutOfMemoryError):
         raise error
     if isinstance(error, _TYPE) or (isinstance(error, RuntimeError) and any(one in str(error) for one in _SIGNS)):
-        raise _engine.InputError(_ADVICE) from error
+        raise OutOfMemoryError(_ADVICE) from error
 
 
 @contextlib.contextmanager

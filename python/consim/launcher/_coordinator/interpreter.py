@@ -78,8 +78,8 @@ def run(
             raise RuntimeError(f"the process that runs the launch ended with exit code {process.returncode}")
         with open(answer, "rb") as file:
             outcome, reported, returned = pickle.load(file)
-    for text in reported:
-        notes.mention(text)
+    for note in reported:
+        notes.mention(note)
     if isinstance(outcome, BaseException):
         raise outcome
     summary: _engine.RunSummary = outcome
