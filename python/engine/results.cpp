@@ -234,7 +234,8 @@ void bind_results(nb::module_& module) {
       },
       "path"_a, "notes"_a);
   module.def(
-      "notes", [](const std::string& path) { return read_description(path).notes; }, "path"_a);
+      "notes", [](const std::string& path) { return texts_of(read_description(path).notes); },
+      "path"_a);
   module.def("find_metric", &results::find_metric, "metrics"_a, "name"_a);
   module.def("explain", &explain, "path"_a, "what_if"_a);
   module.def("mixed_numerics", &mixed_numerics, "paths"_a);

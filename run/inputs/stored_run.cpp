@@ -79,7 +79,7 @@ Scenario stored_like(const Scenario& current, const results::ResultFile& file) {
   // A single run and a sweep have different defaults, but can continue each other's runs.
   if (!current.given.contains("output.models") && scenario.output.models != StoredModels::kAll)
     scenario.output.models = current.output.models;
-  adopt_current(scenario, current, file.summary.attributes.program_numerics);
+  adopt_current(scenario, current, file.summary.attributes.numerics_version);
   return scenario;
 }
 
@@ -92,8 +92,8 @@ Scenario stored_like(const Scenario& current, const record::Checkpoint& checkpoi
   place.directory = text_of(checkpoint.texts(), "directory");
   place.input_files = text_of(checkpoint.texts(), "input_files");
   const std::string version = text_of(checkpoint.texts(), "numerics_version");
-  place.program_numerics = 0;  // the earliest checkpoints have no version
-  std::from_chars(version.data(), version.data() + version.size(), place.program_numerics);
+  place.numerics_version = 0;  // the earliest checkpoints have no version
+  std::from_chars(version.data(), version.data() + version.size(), place.numerics_version);
   base::AllProblems ignored;    // without fingerprints, fewer paths are recognized
   if (place.directory.empty())  // earlier versions stored them only in the result
     ignored.of([&] { place.input_files = results::read_summary(output).attributes.input_files; });

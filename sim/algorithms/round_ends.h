@@ -54,7 +54,7 @@ class RoundEnds {
 
   template <class Archive>
   void persist(Archive& archive) {
-    // Older versions always called the hook after adapt.
+    // Before format 16, the hook always followed adapt.
     if constexpr (Archive::kLoading) states_.assign(states_.size(), State::kUpdated);
     for (State& state : states_) archive.since(16, state);
   }
