@@ -6,10 +6,11 @@
 #include <array>
 #include <charconv>
 #include <cmath>
-#include <iterator>
+#include <initializer_list>
 #include <span>
 #include <string>
-#include <utility>
+
+#include "base/text_table.h"
 
 namespace consim::base {
 namespace {
@@ -28,59 +29,50 @@ constexpr std::array kBandwidthUnits = {
     Unit{"Gbit/s", 1.25e8}, Unit{"Mbit/s", 1.25e5}, Unit{"kbit/s", 125.0}, Unit{"GB/s", 1e9},
     Unit{"MB/s", 1e6},      Unit{"kB/s", 1e3},      Unit{"bit/s", 0.125},  Unit{"B/s", 1.0}};
 // These are read but never printed.
-constexpr std::array kOtherBandwidthUnits = {Unit{"TB/s", 1e12},   Unit{"Tbit/s", 1.25e11},
-                                             Unit{"Gbps", 1.25e8}, Unit{"Mbps", 1.25e5},
-                                             Unit{"kbps", 125.0},  Unit{"bps", 0.125}};
+constexpr std::array kOtherBandwidthUnits = {Unit{"TB/s", 1e12}, Unit{"Tbit/s", 1.25e11},
+                                             Unit{"GiB/s", 0x1p30}, Unit{"MiB/s", 0x1p20},
+                                             Unit{"KiB/s", 0x1p10}};
 constexpr std::array kFlopUnits = {Unit{"TFLOP/s", 1e12}, Unit{"GFLOP/s", 1e9},
                                    Unit{"MFLOP/s", 1e6}, Unit{"FLOP/s", 1.0}};
 
-// Alternative spellings of units. Lowercase b means bits, uppercase B means bytes.
-constexpr std::pair<std::string_view, std::string_view> kOtherNames[] = {{"µs", "us"},
-                                                                         {"μs", "us"},
-                                                                         {"usec", "us"},
-                                                                         {"microseconds", "us"},
-                                                                         {"msec", "ms"},
-                                                                         {"milliseconds", "ms"},
-                                                                         {"nsec", "ns"},
-                                                                         {"nanoseconds", "ns"},
-                                                                         {"sec", "s"},
-                                                                         {"secs", "s"},
-                                                                         {"second", "s"},
-                                                                         {"seconds", "s"},
-                                                                         {"mins", "min"},
-                                                                         {"minute", "min"},
-                                                                         {"minutes", "min"},
-                                                                         {"hr", "h"},
-                                                                         {"hrs", "h"},
-                                                                         {"hour", "h"},
-                                                                         {"hours", "h"},
-                                                                         {"byte", "B"},
-                                                                         {"bytes", "B"},
-                                                                         {"KB", "kB"},
-                                                                         {"KB/s", "kB/s"},
-                                                                         {"kb/s", "kbit/s"},
-                                                                         {"Kb/s", "kbit/s"},
-                                                                         {"Kbit/s", "kbit/s"},
-                                                                         {"Kbps", "kbit/s"},
-                                                                         {"Mb/s", "Mbit/s"},
-                                                                         {"MBit/s", "Mbit/s"},
-                                                                         {"mbit/s", "Mbit/s"},
-                                                                         {"Gb/s", "Gbit/s"},
-                                                                         {"GBit/s", "Gbit/s"},
-                                                                         {"gbit/s", "Gbit/s"},
-                                                                         {"GbE", "Gbit/s"},
-                                                                         {"MBps", "MB/s"},
-                                                                         {"GBps", "GB/s"},
-                                                                         {"Kbits/sec", "kbit/s"},
-                                                                         {"Mbits/sec", "Mbit/s"},
-                                                                         {"Gbits/sec", "Gbit/s"},
-                                                                         {"GFLOPS", "GFLOP/s"},
-                                                                         {"TFLOPS", "TFLOP/s"}};
+using Spellings = std::initializer_list<std::string_view>;
 
-std::string_view usual_name(std::string_view unit) {
-  const auto* other =
-      std::ranges::find(kOtherNames, unit, &std::pair<std::string_view, std::string_view>::first);
-  return other == std::end(kOtherNames) ? unit : other->second;
+// Removes the first of the words that starts the text, and returns it.
+std::string_view take_prefix(std::string_view& text, Spellings words) {
+  for (const std::string_view word : words)
+    if (text.starts_with(word)) {
+      text.remove_prefix(word.size());
+      return word;
+    }
+  return {};
+}
+
+bool is_any_of(std::string_view text, Spellings words) {
+  return std::ranges::count(words, text) > 0;
+}
+bool is_second(std::string_view text) {
+  return is_any_of(text, {"s", "sec", "secs", "second", "seconds"});
+}
+
+// `rest` is `spelling` in lowercase.
+UnitReading read_data_unit(std::string_view spelling, std::string_view rest) {
+  const auto prefix = take_prefix(
+      rest, {"kilo", "mega", "giga", "tera", "ki", "mi", "gi", "ti", "k", "m", "g", "t"});
+  const auto word = take_prefix(rest, {"bytes", "byte", "bits", "bit", "b"});
+  const auto per = take_prefix(rest, {"/", " / ", " per ", "_per_", "_", "p"});
+  if (word.empty() || (per.empty() ? !rest.empty() : !is_second(rest))) return {};
+  // A text that was converted to one case has lost the difference between b and B. "mbps" and
+  // "MBPS" are customary for bits.
+  const bool is_capital = spelling[prefix.size()] == 'B';
+  const bool is_upper = is_capital && !per.empty() && spelling.back() != rest.back();
+  const bool is_lower = !is_capital && per != "p" && spelling.find_first_of("mgt") == 0;
+  const bool is_bytes =
+      word == "b" ? is_capital && !(is_upper && per == "p") : word.starts_with("byte");
+  if (per.empty() && !is_bytes) return {};
+  std::string usual(prefix.substr(0, prefix.size() == 2 ? 2 : 1));
+  if (!usual.empty() && usual != "k") usual[0] = static_cast<char>(usual[0] - 'a' + 'A');
+  return {usual + (is_bytes ? "B" : "bit") + (per.empty() ? "" : "/s"),
+          word == "b" && (is_upper || is_lower)};
 }
 
 std::optional<double> parse_with(std::string_view text, std::span<const Unit> units) {
@@ -123,12 +115,22 @@ bool positive_and_finite(double value) { return value > 0 && std::isfinite(value
 
 }  // namespace
 
+UnitReading read_unit(std::string_view spelling) {
+  if (spelling == "GbE") return {"Gbit/s"};
+  if (spelling == "GFLOPS" || spelling == "TFLOPS") return {spelling[0] + std::string("FLOP/s")};
+  const std::string lower = lowercase(spelling);
+  if (is_any_of(lower, {"min", "mins", "minute", "minutes"})) return {"min"};
+  if (spelling == "h" || is_any_of(lower, {"hr", "hrs", "hour", "hours"})) return {"h"};
+  std::string_view rest = lower;
+  // The micro sign, and the Greek letter in both cases.
+  const bool is_micro = !take_prefix(rest, {"micro", "u", "µ", "μ", "Μ"}).empty();
+  const auto prefix = is_micro ? "u" : take_prefix(rest, {"nano", "milli", "n", "m"}).substr(0, 1);
+  if (!is_second(rest)) return read_data_unit(spelling, lower);
+  return {std::string(prefix) + 's', spelling == "US"};
+}
+
 std::optional<NumberAndUnit> split_number_and_unit(std::string_view text) {
-  const auto skip_blanks = [&] {
-    while (!text.empty() && text.front() == ' ') text.remove_prefix(1);
-    while (!text.empty() && text.back() == ' ') text.remove_suffix(1);
-  };
-  skip_blanks();
+  text = trimmed(text);
   NumberAndUnit result;
   const std::string number = with_point(text);
   const char *const begin = number.data(), *const end = begin + number.size();
@@ -138,9 +140,9 @@ std::optional<NumberAndUnit> split_number_and_unit(std::string_view text) {
   if (const auto read = std::from_chars(begin, end, whole);
       read.ec == std::errc{} && read.ptr == rest)
     result.whole = whole;
-  text.remove_prefix(static_cast<std::size_t>(rest - begin));
-  skip_blanks();
-  result.unit = usual_name(text);
+  text = trimmed(text.substr(static_cast<std::size_t>(rest - begin)));
+  const UnitReading unit = read_unit(text);
+  result.unit = unit.usual.empty() || unit.is_doubtful ? text : unit.usual;
   return result;
 }
 

@@ -38,7 +38,6 @@ struct FlopRate {
 
 inline constexpr std::string_view kBytesSyntax =
     "a number and a unit (B, kB, MB, GB, TB, KiB, MiB, GiB or TiB), such as \"4 MiB\"";
-/// Gbps, Mbps and kbps are also accepted.
 inline constexpr std::string_view kBandwidthSyntax =
     "a number and a unit (kbit/s, Mbit/s, Gbit/s, kB/s, MB/s or GB/s), such as \"10 Gbit/s\"";
 inline constexpr std::string_view kFlopRateSyntax =
@@ -64,11 +63,26 @@ constexpr std::int64_t divide_up(std::int64_t a, std::int64_t b) { return a / b 
 /// Returns size / rate, rounded to the nearest nanosecond. It must not exceed kMaxModeledDuration.
 Duration transfer_time(Bytes size, Bandwidth rate);
 
+/// The meaning of a unit's spelling.
+struct UnitReading {
+  std::string usual = {};  ///< empty if the text is no unit
+  /// Whether the letter case leaves a doubt: "MBPS" and "mb/s" may count bits or bytes, and "US"
+  /// may be a place. Scenarios reject such units, and tables read them with a note.
+  bool is_doubtful = false;
+};
+
+/// The grammar of units, for scenarios and tables alike. Letter case only tells b from B.
+///
+///   time       [n | u | µ | m | nano | micro | milli] (s | sec | second), min, h, and plurals
+///   size       [k | M | G | T | Ki | Mi | Gi | Ti | kilo | mega | giga | tera] (B | byte | bytes)
+///   bandwidth  a size, or one in b | bit | bits, then (/ | p | _ | per) and (s | sec | second)
+UnitReading read_unit(std::string_view spelling);
+
 /// A finite decimal number and its unit, without the spaces between them: "12 ms" is {12, "ms"}.
 /// Alternative spellings of units are normalized: µs becomes us, Gb/s becomes Gbit/s.
 struct NumberAndUnit {
   double value = 0;
-  std::string_view unit;
+  std::string unit;
   std::optional<std::int64_t> whole;  ///< the exact value, if written as an integer
 };
 std::optional<NumberAndUnit> split_number_and_unit(std::string_view text);

@@ -8,6 +8,7 @@
 #include "base/errors.h"
 #include "base/file_kinds.h"
 #include "base/files.h"
+#include "base/quantity.h"
 #include "base/utf8.h"
 
 namespace consim::base {
@@ -16,12 +17,7 @@ namespace {
 
 constexpr std::string_view kBlanks = " \t";
 constexpr int kFirstRows = 200;
-
-std::string_view trimmed(std::string_view text) {
-  while (text.starts_with(' ') || text.starts_with('\t')) text.remove_prefix(1);
-  while (text.ends_with(' ') || text.ends_with('\t')) text.remove_suffix(1);
-  return text;
-}
+constexpr int kMaxTitles = 10;
 
 // Returns whether a line has two or more space-separated fields made only of numeric characters.
 bool is_row_of_numbers(std::string_view line) {
@@ -45,30 +41,99 @@ std::optional<std::string> utf16_to_utf8(std::string& text) {
 }  // namespace
 
 std::string read_table_file(const std::filesystem::path& file, std::size_t max_bytes) {
-  std::string text = read_text_file(file, max_bytes);
-  constexpr std::string_view kExpected = "a text file, such as a CSV table";
-  refuse_signature(text, file.string(), kExpected, FileKinds::kZip | FileKinds::kDocument);
-  if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF")) {
-    if (auto converted = utf16_to_utf8(text)) return std::move(*converted);
-    refuse_file(file.string(), "begins like UTF-16, but isn't", "save it as UTF-8");
-  }
-  const std::size_t valid = utf8_prefix(text).size();
-  if (valid == text.size()) return text;
-  refuse_signature(text, file.string(), kExpected,
-                   FileKinds::kNumpy | FileKinds::kGzip | FileKinds::kBinary);
-  const TextPlace place = place_in(text, valid);
-  throw InputError({.file = file.string(),
-                    .line = place.line,
-                    .column = place.column,
-                    .what = "isn't UTF-8",
-                    .allowed = "save it as UTF-8, which Excel calls \"CSV UTF-8\""});
+  return table_text(read_text_file(file, max_bytes), file.string());
 }
 
-TextTable::TextTable(std::string_view text) : lines_(text, text.size() - without_bom(text).size()) {
+std::string table_text(std::string bytes, const std::string& file) {
+  constexpr std::string_view kExpected = "a text file, such as a CSV table";
+  refuse_signature(bytes, file, kExpected, FileKinds::kZip | FileKinds::kDocument);
+  if (bytes.starts_with("\xFF\xFE") || bytes.starts_with("\xFE\xFF")) {
+    if (auto converted = utf16_to_utf8(bytes)) return std::move(*converted);
+    refuse_file(file, "begins like UTF-16, but isn't", "save it as UTF-8");
+  }
+  // No text has null bytes, but UTF-16 without a mark does.
+  const std::size_t valid = std::min(utf8_prefix(bytes).size(), bytes.find('\0'));
+  if (valid == bytes.size()) return bytes;
+  refuse_signature(bytes, file, kExpected,
+                   FileKinds::kNumpy | FileKinds::kGzip | FileKinds::kBinary);
+  refuse_at(file, bytes, valid, "isn't UTF-8", "save it as UTF-8, which Excel calls \"CSV UTF-8\"");
+}
+
+std::string lowercase(std::string_view text) {
+  std::string lower(text);
+  for (char& c : lower)
+    if ('A' <= c && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  return lower;
+}
+
+std::string_view trimmed(std::string_view text) {
+  while (text.starts_with(' ') || text.starts_with('\t')) text.remove_prefix(1);
+  while (text.ends_with(' ') || text.ends_with('\t')) text.remove_suffix(1);
+  return text;
+}
+
+void refuse_at(const std::string& file, std::string_view text, std::size_t offset, std::string what,
+               std::string_view allowed) {
+  const auto [line, column] = place_in(text, offset);
+  throw InputError(Problem{.file = file,
+                           .line = line,
+                           .column = column,
+                           .what = std::move(what),
+                           .allowed = std::string(allowed)});
+}
+
+TextTable::TextTable(std::string_view text, std::string file)
+    : text_(text), file_(std::move(file)), lines_(text, text.size() - without_bom(text).size()) {
   const Lines all = lines_;
   detect_separator();
   lines_ = all;
-  detect_decimal_sign(text);
+  detect_decimal_sign();
+  if (ambiguity_.is_error) reject(ambiguity_.offset, ambiguity_.text, Ambiguity::kAllowed);
+}
+
+std::optional<int> TextTable::find_header(const std::function<bool(const TextTable&)>& is_header) {
+  const auto is_value = [&](const Field& field) {
+    return split_number_and_unit(field.text).has_value();
+  };
+  Lines header = lines_;
+  std::optional<int> titles;
+  std::optional<std::size_t> numbers;  // offset of the first line of numbers
+  bool is_row = false;                 // whether the header so far is no comment
+  bool is_closed = false;              // whether values follow it
+  for (int rows = 0; rows <= kMaxTitles && !(is_row && is_closed) && next(!is_row);) {
+    const bool has_values = std::ranges::any_of(row_, is_value);
+    const bool may_be_header = !titles || !(is_comment() ? is_closed : has_values);
+    if (may_be_header && is_header(*this)) {
+      header = lines_;
+      titles = rows;
+      is_row = !is_comment();
+      is_closed = false;
+    } else if (!is_comment()) {
+      is_closed |= titles && has_values;
+      if (!numbers && is_line_of_numbers()) numbers = row_[0].offset;
+    }
+    if (!is_comment()) ++rows;
+  }
+  lines_ = header;
+  if (!titles) return titles;
+  if (numbers && *numbers < header.offset())
+    reject(*numbers, "found a line of numbers above the header",
+           "expected values below it; start a comment with #");
+  split();
+  return titles;
+}
+
+bool TextTable::lacks_index() const {
+  TextTable below = *this;
+  if (!below.next() || below.row_.size() != row_.size() + 1) return false;
+  const Field& first = below.row_[0];
+  if (first.is_quoted) return number(first.text).has_value();
+  return separator_ == ' ' && row_.size() > 1 && (first.text == "0" || first.text == "1");
+}
+
+TextTable::Field TextTable::whole_row() const {
+  if (row_.size() == 1) return row_[0];
+  return {trimmed(lines_.line().substr(row_[0].offset - lines_.offset())), row_[0].offset};
 }
 
 // Excel's separator hints, such as sep=; also count as comments.
@@ -79,9 +144,9 @@ bool TextTable::is_comment() const {
          (line.starts_with("sep=") && line.size() <= 5);
 }
 
-bool TextTable::next() {
+bool TextTable::next(bool with_comments) {
   while (lines_.next()) {
-    if (is_comment()) continue;
+    if (is_comment() && !with_comments) continue;
     read_row();
     if (std::ranges::any_of(row_, [](const Field& field) { return !field.text.empty(); }))
       return true;
@@ -131,7 +196,7 @@ void TextTable::read_row() {
     return !field.is_quoted && field.text.starts_with('"');
   };
   split();
-  if (!std::ranges::any_of(row_, is_open)) return;
+  if (is_comment() || !std::ranges::any_of(row_, is_open)) return;
   const Lines one = lines_;
   const auto is_even = [&] { return std::ranges::count(lines_.line(), '"') % 2 == 0; };
   for (int more = 1; more < kMaxLines && lines_.join_next(); ++more) {
@@ -143,15 +208,28 @@ void TextTable::read_row() {
   split();
 }
 
+bool TextTable::continues_with_unit(const Field& field) const {
+  if (!units_from_ || separator_ != ' ' || row_.empty() || row_.back().is_quoted || field.is_quoted)
+    return false;
+  return field.text.find_first_of("([") == 0 ||
+         (row_.size() > *units_from_ && !read_unit(field.text).usual.empty() &&
+          number(row_.back().text));
+}
+
 void TextTable::split() {
   const std::string_view line = lines_.line();
   row_.clear();
-  for (std::size_t at = 0; at <= line.size();) {
+  for (std::size_t at = is_comment() ? line.find_first_not_of(" #%") : 0; at <= line.size();) {
     if (separator_ == ' ') {
       at = line.find_first_not_of(kBlanks, at);
       if (at == std::string_view::npos || (at > 0 && line[at] == '#')) break;
     }
-    row_.push_back(field_at(at));
+    const Field field = field_at(at);
+    if (continues_with_unit(field))
+      row_.back().text =
+          text_.substr(row_.back().offset, field.offset + field.text.size() - row_.back().offset);
+    else
+      row_.push_back(field);
   }
   if (ends_empty_ && !row_.empty() && row_.back().text.empty()) row_.pop_back();
 }

@@ -24,10 +24,12 @@
 #include <cstddef>
 #include <deque>
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace consim::base {
@@ -36,6 +38,13 @@ namespace consim::base {
 /// is converted to UTF-8. Throws InputError like read_text_file (base/files.h), for text in any
 /// other encoding, and for binary formats such as spreadsheets, with advice on how to export them.
 std::string read_table_file(const std::filesystem::path& file, std::size_t max_bytes);
+/// Does the same for the content of a file.
+std::string table_text(std::string bytes, const std::string& file);
+
+/// Converts ASCII letters to lowercase.
+std::string lowercase(std::string_view text);
+/// Removes spaces and tabs from both ends.
+std::string_view trimmed(std::string_view text);
 
 // Iteration over the lines of a text, and line and column numbers for error messages.
 //
@@ -68,6 +77,7 @@ class Lines {
   bool next() {
     if (end_ >= text_.size()) return false;
     begin_ = end_;
+    number_ = count_ + 1;
     end_at(std::min(text_.find(newline_, begin_), text_.size()));
     return true;
   }
@@ -80,17 +90,20 @@ class Lines {
   std::string_view line() const { return line_; }
   /// Returns the offset of the current line in the text.
   std::size_t offset() const { return begin_; }
+  int number() const { return number_; }
 
  private:
   void end_at(std::size_t newline) {
     line_ = text_.substr(begin_, newline - begin_);
     if (line_.ends_with('\r')) line_.remove_suffix(1);
     end_ = newline + 1;
+    ++count_;
   }
 
   std::string_view text_, line_;
   char newline_;
   std::size_t begin_ = 0, end_ = 0;
+  int number_ = 0, count_ = 0;
 };
 
 struct TextPlace {
@@ -107,6 +120,10 @@ inline TextPlace place_in(std::string_view text, std::size_t offset) {
           static_cast<int>(before.size() - start) + 1};
 }
 
+/// Throws an InputError with the line and column of text[offset]. O(offset).
+[[noreturn]] void refuse_at(const std::string& file, std::string_view text, std::size_t offset,
+                            std::string what, std::string_view allowed);
+
 class TextTable {
  public:
   struct Field {
@@ -115,20 +132,40 @@ class TextTable {
     bool is_quoted = false;
   };
 
-  /// A note on how a number such as "1.200" is read, or an error if the table contradicts itself.
+  /// A note on how a number such as "1.200" is read.
   struct Ambiguity {
     static constexpr const char* kAllowed = "expected one decimal sign and no thousands separators";
     std::string text = {};  ///< empty if there is no doubt
     std::size_t offset = 0;
-    bool is_error = false;
+    bool is_error = false;  ///< whether the table contradicts itself
   };
 
-  /// The text must outlive the table.
-  explicit TextTable(std::string_view text);
+  /// The text must outlive the table. Throws InputError, which names `file`, if the numbers
+  /// contradict each other about the decimal sign.
+  explicit TextTable(std::string_view text, std::string file = "");
+  [[noreturn]] void reject(std::size_t offset, std::string what, std::string_view allowed) const {
+    refuse_at(file_, text_, offset, std::move(what), allowed);
+  }
 
-  /// Advances to the next row. Returns false at the end of the table.
-  bool next();
+  /// Keeps spaces from splitting "latency (ms)" and, from the given column on, "5 ms".
+  void keep_units(std::size_t first_column) { units_from_ = first_column; }
+  /// Advances to the header, and returns the number of titles above it. It is the last row before
+  /// the values that `is_header` accepts or, without one, such a comment, as numpy.savetxt writes
+  /// it. Stays at the start and returns nullopt if there is none. Rejects numbers among the titles.
+  std::optional<int> find_header(const std::function<bool(const TextTable&)>& is_header);
+  /// Returns whether the next row starts with an index for which the current one, a header, has no
+  /// field, as in R's files and in aligned text.
+  bool lacks_index() const;
+
+  /// Advances to the next row, which on request may be a comment, without its # or %. Returns false
+  /// at the end of the table.
+  bool next(bool with_comments = false);
+  bool is_comment() const;
   std::span<const Field> row() const { return row_; }
+  /// Returns the row as a single field.
+  Field whole_row() const;
+  /// Returns the number of the row's first line.
+  int line() const { return lines_.number(); }
   /// Returns the detected separator: semicolon, tab, comma or space.
   char separator() const { return separator_; }
 
@@ -142,16 +179,19 @@ class TextTable {
   bool is_line_of_numbers() const;
 
  private:
-  bool is_comment() const;
   void read_row();
+  bool continues_with_unit(const Field& field) const;
   void split();
   Field field_at(std::size_t& at);
   std::size_t separator_from(std::size_t at) const;
   std::size_t after_quoted(std::size_t at) const;
   void detect_separator();
-  void detect_decimal_sign(std::string_view text);
+  void detect_decimal_sign();
 
+  std::string_view text_;
+  std::string file_;
   Lines lines_;
+  std::optional<std::size_t> units_from_;
   char separator_ = ' ';
   bool ends_empty_ = false;  ///< all rows end with a separator
   char decimal_sign_ = 0;    ///< 0 if the numbers leave it open

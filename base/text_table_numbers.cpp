@@ -106,8 +106,8 @@ TextTable::Ambiguity ambiguity_in(const NumberSurvey& seen, char decimal_sign, c
 
 }  // namespace
 
-void TextTable::detect_decimal_sign(std::string_view text) {
-  const auto has = [&](char c) { return text.find(c) != std::string_view::npos; };
+void TextTable::detect_decimal_sign() {
+  const auto has = [&](char c) { return text_.find(c) != std::string_view::npos; };
   const bool fields_may_have_commas = has(',') && (separator_ != ',' || has('"') || has('\''));
   if (!fields_may_have_commas && !has('.')) return;
   NumberSurvey seen;

@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <charconv>
 #include <iterator>
-#include <locale>
 #include <utility>
 
 #include "base/check.h"
 #include "base/description/tagged.h"
 #include "base/joined.h"
 #include "base/large_variant_members.h"
+#include "base/text_table.h"
 #include "topologies/files/mixing_file.h"
 
 namespace consim::topologies {
@@ -262,11 +262,6 @@ constexpr std::string_view kSyntax = "expected family:key=value,…, such as tor
   throw base::InputError(std::move(problem));
 }
 
-std::string trimmed(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
-  return std::string(text.substr(0, text.find_last_not_of(' ') + 1));
-}
-
 // Parses numbers and booleans. Anything else is a string.
 Value value_of(const std::string& text) {
   const char* const end = text.data() + text.size();
@@ -285,8 +280,8 @@ Value value_of(const std::string& text) {
 void add_option(std::string_view text, std::string_view part, Table& table) {
   const std::size_t equals = part.find('=');
   if (equals == std::string_view::npos) refuse(text, fmt::format("\"{}\" has no value", part));
-  const std::string key = trimmed(part.substr(0, equals));
-  const std::string value = trimmed(part.substr(equals + 1));
+  const std::string key(base::trimmed(part.substr(0, equals)));
+  const std::string value(base::trimmed(part.substr(equals + 1)));
   if (key.empty()) refuse(text, fmt::format("\"{}\" has no key", part));
   if (value.empty()) refuse(text, fmt::format("\"{}\" has no value", part));
   if (table.find(key) != nullptr)
@@ -299,7 +294,7 @@ void add_option(std::string_view text, std::string_view part, Table& table) {
 // Returns where the first option in `rest` ends. Nested specs contain commas, so `graphs` extends
 // to the end of the text, and `graph` extends to `budget`, a key that only MATCHA has.
 std::size_t end_of_option(std::string_view rest) {
-  const std::string option = trimmed(rest);
+  const std::string option(base::trimmed(rest));
   if (option.starts_with("graphs=")) return std::string_view::npos;
   return rest.find(option.starts_with("graph=") ? ",budget=" : ",");
 }
@@ -310,7 +305,7 @@ Table split_spec(std::string_view text) {
   const std::size_t colon = text.find(':');
   if (colon == 0 || text.empty()) refuse(text, "the spec names no family");
   Table table;
-  table.set("family", {trimmed(text.substr(0, colon)), {}});
+  table.set("family", {std::string(base::trimmed(text.substr(0, colon))), {}});
   if (colon == std::string_view::npos) return table;
   std::string_view rest = text.substr(colon + 1);
   for (bool more = true; more;) {
@@ -325,8 +320,7 @@ Table split_spec(std::string_view text) {
 // Improves the suggestion for an unknown family, which may be a file name or contain capitals.
 void improve(base::Problem& problem, const std::string& family) {
   if (problem.key != "family") return;
-  std::string small = family;
-  for (char& c : small) c = std::tolower(c, std::locale::classic());
+  const std::string small = base::lowercase(family);
   std::vector<std::string> names;
   for (const Option<TopologySpec>& option : families().options())
     names.push_back(option.names.front());

@@ -4,248 +4,165 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <optional>
-#include <span>
+#include <set>
 #include <string_view>
-#include <utility>
 
 #include "base/errors.h"
 #include "base/joined.h"
-#include "base/text_table.h"
+#include "base/quantity.h"
+#include "base/table.h"
 #include "run/timing/nccl_tests.h"
 #include "scenarios/loading/key_docs.h"
 
 namespace consim::run {
 namespace {
 
-using Field = base::TextTable::Field;
-
 constexpr std::size_t kMaxTableBytes = std::size_t{256} << 20;
-constexpr int kMaxTitleRows = 10;  // title rows above the header
 constexpr std::string_view kTimeColumn = "step_seconds";
+constexpr auto kTimeWords =
+    std::to_array<std::string_view>({"step", "steps", "time", "steptime", "per", "iteration",
+                                     "iter", "it", "mean", "measured", "in"});
 
-std::string to_lowercase(std::string_view text) {
-  std::string small(text);
-  for (char& letter : small)
-    if ('A' <= letter && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
-  return small;
-}
+// The columns of scenario keys may have any unit, which the key then checks.
+const base::ColumnKind kKeyColumn{
+    .name = {}, .synonym = {}, .allowed = {}, .suffix = {}, .parse = [](std::string_view text) {
+      const auto number = base::split_number_and_unit(text);
+      return number && !number->unit.empty() ? std::optional(number->value) : std::nullopt;
+    }};
 
-// Splits "Step time (ms)" into step, time and ms. Non-ASCII bytes count as letters, for "µs".
-std::vector<std::string> words_of_name(std::string_view name) {
-  std::vector<std::string> words = {""};
-  for (const char letter : to_lowercase(name))
-    if (('a' <= letter && letter <= 'z') || static_cast<unsigned char>(letter) >= 0x80)
-      words.back() += letter;
-    else if (!words.back().empty())
-      words.emplace_back();
-  std::erase(words, "");
-  return words;
-}
-
-struct TimeUnit {
-  std::string_view name;
-  double seconds;
-};
-constexpr auto kTimeUnits = std::to_array<TimeUnit>({{"s", 1},
-                                                     {"sec", 1},
-                                                     {"secs", 1},
-                                                     {"second", 1},
-                                                     {"seconds", 1},
-                                                     {"ms", 1e-3},
-                                                     {"msec", 1e-3},
-                                                     {"millisecond", 1e-3},
-                                                     {"milliseconds", 1e-3},
-                                                     {"us", 1e-6},
-                                                     {"µs", 1e-6},  // the micro sign
-                                                     {"μs", 1e-6},  // a Greek letter
-                                                     {"microseconds", 1e-6}});
-constexpr auto kTimeWords = std::to_array<std::string_view>(
-    {"step", "steps", "time", "per", "iteration", "iter", "it", "mean", "measured"});
-
-// Returns the column's unit in seconds if its name consists of a time unit and words from
-// kTimeWords.
-std::optional<double> time_unit_of(std::string_view name) {
-  std::optional<double> unit;
-  for (const std::string& word : words_of_name(name)) {
-    const auto known = std::ranges::find(kTimeUnits, word, &TimeUnit::name);
-    if (known != kTimeUnits.end())
-      unit = known->seconds;
-    else if (std::ranges::find(kTimeWords, word) == kTimeWords.end())
-      return std::nullopt;
+// Returns the unit of a name that consists of a unit of time and words from kTimeWords, or "".
+std::string time_unit_of(std::string_view name) {
+  std::string text, unit, before;
+  for (const char c : base::lowercase(name)) text += c == '/' ? " per " : std::string(1, c);
+  for (const std::string& word : base::split_name(text)) {
+    const bool is_rate = before == "per" && base::read_unit(word).usual == "s" &&
+                         text.find("time") == std::string::npos;  // such as "it/s"
+    if (word != "min" && !is_rate && base::parse_duration("1 " + word))
+      unit = word;
+    else if (std::ranges::count(kTimeWords, word) == 0 && !base::split_number_and_unit(word))
+      return "";
+    before = word;
   }
   return unit;
 }
 
-// Returns the scenario key that a column spells out, or "". A name with a dot is treated as a key
-// even if it is invalid.
-std::string whole_key(std::string_view name) {
-  const auto is_key = [](const std::string& path) {
-    const auto& keys = scenarios::scenario_keys();
-    return std::ranges::find(keys, path, &scenarios::ScenarioKey::path) != keys.end();
-  };
-  for (const std::string& key : {std::string(name), to_lowercase(name)})
-    if (is_key(key)) return key;
-  return std::string(name.find('.') != std::string_view::npos ? name : "");
+// Without a unit, "step_time" is the key cluster.step_time if another column has the times.
+int time_column_rank(std::string_view header) {
+  if (base::lowercase(header) == kTimeColumn) return 3;
+  if (!time_unit_of(header).empty()) return 2;
+  const base::Heading heading = base::kLatencyColumn.heading(header);
+  return heading.match("step_time") + heading.match("time") > 0 ? 1 : 0;
 }
 
-// The last part of a key suffices, unless another column of the header spells that key out.
-std::string key_of_column(std::string_view name, std::span<const Field> header) {
-  if (std::string key = whole_key(name); !key.empty()) return key;
-  const std::string key = scenarios::intended_key(base::joined(words_of_name(name), "_"));
-  const auto spells_it = [&](const Field& field) { return to_lowercase(field.text) == key; };
-  return std::ranges::any_of(header, spells_it) ? "" : key;
+bool is_known_key(const std::string& path) {
+  return std::ranges::count(scenarios::scenario_keys(), path, &scenarios::ScenarioKey::path) > 0;
 }
 
-class StepTimesReader {
- public:
-  StepTimesReader(std::string path, std::string text)
-      : path_(std::move(path)), text_(std::move(text)), table_(text_) {}
+// Returns the scenario key that a column names, or "". A name with a dot is treated as a key even
+// if it is invalid. The last part of a key suffices, unless another column spells that key out.
+std::string key_of_column(const std::string& name, const std::set<std::string>& columns) {
+  const std::string lower = base::lowercase(name);
+  if (is_known_key(lower)) return lower;
+  if (name.find('.') != std::string::npos) return name;
+  std::vector<std::string> words = base::split_name(lower);
+  std::erase_if(words, [](const std::string& word) { return word[0] <= '9' && word[0] >= '0'; });
+  const std::string key = scenarios::intended_key(base::joined(words, "_"));
+  return columns.contains(key) ? "" : key;
+}
 
-  MeasuredSteps read() {
-    const base::TextTable::Ambiguity& ambiguity = table_.ambiguity();
-    if (ambiguity.is_error)
-      refuse(ambiguity.offset, ambiguity.text, "the same decimal sign in all numbers");
-    read_names();
-    MeasuredSteps steps;
-    steps.source = path_;
-    while (table_.next()) steps.rows.push_back(measurement(table_.row()));
-    if (steps.rows.empty())
-      refuse(0, "the table has no measurements", "a header line followed by lines of values");
-    if (!left_out_.empty())
-      steps.note = fmt::format("{}: ignored columns that aren't scenario keys: {}", path_,
-                               base::joined(left_out_, ", "));
-    if (!ambiguity.text.empty())
-      steps.note += (steps.note.empty() ? path_ + ": " : "; ") + ambiguity.text;
-    return steps;
-  }
-
- private:
-  struct Column {
-    std::string key;
-    double seconds = 0;  ///< unit of the time column; 0 for other columns
-  };
-
-  [[noreturn]] void refuse(std::size_t offset, std::string what, const std::string& allowed) const {
-    const auto [line, column] = base::place_in(text_, offset);
-    throw base::InputError(base::Problem{.file = path_,
-                                         .line = line,
-                                         .column = column,
-                                         .what = std::move(what),
-                                         .allowed = "expected " + allowed});
-  }
-
-  // Returns the index of the time column if the row is a header that has one.
-  std::optional<std::size_t> place_of_times(std::span<const Field> row) const {
-    const auto is_exact = [](const Field& field) {
-      return to_lowercase(field.text) == kTimeColumn;
-    };
-    const bool has_exact = std::ranges::any_of(row, is_exact);
-    std::optional<std::size_t> place;
-    for (std::size_t k = 0; k < row.size(); ++k) {
-      if (has_exact ? !is_exact(row[k]) : !time_unit_of(row[k].text)) continue;
-      if (place)
-        refuse(row[k].offset,
-               fmt::format("found times in both \"{}\" and \"{}\"", row[*place].text, row[k].text),
-               fmt::format("one column of times, or one called {}", kTimeColumn));
-      place = k;
-    }
-    return place;
-  }
-
-  void read_names() {
-    std::string first;
-    std::optional<std::size_t> numbers;  // offset of a line of numbers
-    for (int titles = 0; titles <= kMaxTitleRows && table_.next(); ++titles) {
-      const std::span<const Field> row = table_.row();
-      if (const auto times = place_of_times(row)) {
-        if (numbers)
-          refuse(*numbers, "found a line of numbers above the header",
-                 "measurements below it; start a comment with #");
-        return take_names(row, *times);
-      }
-      if (!numbers && table_.is_line_of_numbers()) numbers = row[0].offset;
-      if (titles > 0) continue;
-      for (const Field& field : row)
-        first += fmt::format("{}{}", first.empty() ? "" : ", ", field.text.substr(0, 40));
-    }
-    if (!first.empty())
-      refuse(0, fmt::format("found no column called {}, only {}", kTimeColumn, first),
-             "a column of measured times, such as \"step time (ms)\"");
-  }
-
-  void take_names(std::span<const Field> row, std::size_t times) {
-    for (std::size_t k = 0; k < row.size(); ++k) {
-      const std::string name(row[k].text);
-      Column column{.key = name.empty() || k == times ? "" : key_of_column(name, row)};
-      if (k == times) column.seconds = *time_unit_of(name);
-      if (column.key.empty() && k != times && !name.empty()) left_out_.push_back(name);
-      const auto before = std::ranges::find(columns_, column.key, &Column::key);
-      if (!column.key.empty() && before != columns_.end())
-        refuse(row[k].offset, "found several columns called " + column.key, "each key once");
-      columns_.push_back(std::move(column));
-    }
-  }
-
-  // pandas writes 2.0 for 2 in a column that had gaps.
-  std::string value(const Field& field) const {
-    if (field.text.starts_with('"') && !field.is_quoted)
-      refuse(field.offset, "found an unmatched quotation mark", "a closing one");
-    std::string text = table_.with_point(field.text);
-    if (table_.number(text) && text.ends_with(".0")) text.resize(text.size() - 2);
-    return text;
-  }
-
-  // Fields arrive in text order, so lines are counted incrementally.
-  int line_of(const Field& field) {
-    const std::string_view passed =
-        std::string_view(text_).substr(0, field.offset).substr(counted_);
-    line_ += static_cast<int>(std::ranges::count(passed, base::line_end(text_)));
-    counted_ = field.offset;
-    return line_;
-  }
-
-  MeasuredStep measurement(std::span<const Field> row) {
-    if (row.size() != columns_.size())
-      refuse(row.back().offset,
-             fmt::format("the row has {} value{}", row.size(), row.size() == 1 ? "" : "s"),
-             fmt::format("{}, as in the header{}", columns_.size(),
-                         row.size() > columns_.size() && table_.separator() == ','
-                             ? "; quote values with a decimal comma"
-                             : ""));
-    MeasuredStep result{.line = line_of(row[0]), .overrides = {}};
-    for (std::size_t k = 0; k < columns_.size(); ++k) {
-      if (!columns_[k].key.empty())
-        result.overrides.push_back(columns_[k].key + "=" + value(row[k]));
-      if (columns_[k].seconds == 0) continue;
-      const std::optional<double> time = table_.number(row[k].text);
-      if (!time || !(*time > 0))
-        refuse(row[k].offset, fmt::format("found \"{}\"", row[k].text),
-               time ? "a positive time"
-                    : "a positive time as a number; its unit belongs in the header");
-      result.seconds = *time * columns_[k].seconds;
-    }
-    return result;
-  }
-
-  std::string path_, text_;
-  base::TextTable table_;
-  std::vector<Column> columns_;
-  std::vector<std::string> left_out_;
-  std::size_t counted_ = 0;  // offset up to which line_ has been counted
-  int line_ = 1;
+struct OverrideColumn {
+  std::size_t index = 0;
+  std::string key, unit;
 };
+
+// Returns the columns of scenario keys, and adds the names of the others to `ignored`.
+std::vector<OverrideColumn> override_columns(const std::vector<std::string>& header,
+                                             std::size_t times, const std::string& file,
+                                             std::vector<std::string>& ignored) {
+  std::set<std::string> names, keys;
+  for (const std::string& name : header) names.insert(base::lowercase(name));
+  std::vector<OverrideColumn> columns;
+  for (std::size_t k = 0; k < header.size(); ++k) {
+    const std::string& name = header[k];
+    if (k == times || name.empty()) continue;
+    const base::Heading heading = kKeyColumn.heading(name);
+    OverrideColumn column{k, key_of_column(name, names), ""};
+    // A unit in the name counts unless the whole name is a key, such as run.max_seconds.
+    if (!heading.unit.empty() && heading.is_plain && time_column_rank(name) == 0 &&
+        !is_known_key(column.key))
+      column = {k, key_of_column(heading.name, names), ' ' + heading.unit};
+    if (column.key.empty())
+      ignored.push_back(name);
+    else if (keys.insert(column.key).second)
+      columns.push_back(column);
+    else
+      base::refuse_file(file, "found several columns called " + column.key,
+                        "expected each key once");
+  }
+  return columns;
+}
+
+std::string override_of(const OverrideColumn& column, const base::Table& table) {
+  const base::TextTable::Field& field = table.row()[column.index];
+  if (field.text.starts_with('"') && !field.is_quoted)
+    table.fields().reject(field.offset, "found an unmatched quotation mark",
+                          "expected a closing one");
+  std::string text = table.fields().with_point(field.text);
+  const std::optional<double> number = table.fields().number(text);
+  if (!number) return column.key + "=" + text;
+  // For 2, pandas writes 2.0 in a column that had gaps, and numpy.savetxt 2.000e+00.
+  if (text.find('.') != std::string::npos && *number == std::floor(*number))
+    text = fmt::format("{}", *number);
+  return column.key + "=" + text + column.unit;
+}
+
+// A plain number isn't rounded to nanoseconds.
+double measured_seconds(const base::Table& table, std::size_t column, const std::string& unit) {
+  const base::TextTable::Field& field = table.row()[column];
+  const std::optional<double> number = table.fields().number(field.text);
+  const std::optional<double> nanoseconds =
+      base::kLatencyColumn.value_of(number ? "1" : table.fields().with_point(field.text), unit);
+  const double seconds = number.value_or(1) * (nanoseconds.value_or(0) / 1e9);
+  if (!(seconds > 0))
+    table.fields().reject(field.offset, fmt::format("found \"{}\"", field.text),
+                          nanoseconds || !unit.empty()
+                              ? "expected a positive time"
+                              : base::kLatencyColumn.expected(table.header()[column]));
+  return seconds;
+}
 
 }  // namespace
 
 MeasuredSteps read_measured_steps(const std::string& path, int nodes) {
   std::string text = base::read_table_file(path, kMaxTableBytes);
   if (auto all_reduces = read_nccl_tests(path, text, nodes)) return std::move(*all_reduces);
-  return parse_measured_steps(path, std::move(text));
+  return parse_measured_steps(path, text);
 }
 
-MeasuredSteps parse_measured_steps(std::string source, std::string text) {
-  return StepTimesReader(std::move(source), std::move(text)).read();
+MeasuredSteps parse_measured_steps(const std::string& source, std::string_view text) {
+  constexpr std::string_view kAllowed = "expected measured times, such as \"step time (ms)\"";
+  base::Table table(text, source, {time_column_rank, "called step_seconds", kAllowed});
+  const auto times = base::best_column(table.header(), time_column_rank, kTimeColumn, source);
+  std::vector<std::string> ignored, notes;
+  const std::vector<OverrideColumn> keys =
+      override_columns(table.header(), times.value(), source, ignored);
+  const std::string unit = time_unit_of(table.header()[*times]);
+  MeasuredSteps steps;
+  steps.source = source;
+  while (table.next()) {
+    MeasuredStep& step = steps.rows.emplace_back();
+    step.line = table.fields().line();
+    for (const OverrideColumn& column : keys) step.overrides.push_back(override_of(column, table));
+    step.seconds = measured_seconds(table, *times, unit);
+  }
+  if (!ignored.empty())
+    notes.push_back("ignored columns that aren't scenario keys: " + base::joined(ignored, ", "));
+  if (const std::string& doubt = table.fields().ambiguity().text; !doubt.empty())
+    notes.push_back(doubt);
+  if (!notes.empty()) steps.note = source + ": " + base::joined(notes, "; ");
+  return steps;
 }
 
 }  // namespace consim::run

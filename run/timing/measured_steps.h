@@ -12,7 +12,7 @@
 //   step_seconds        the measured times; also "Step time (ms)", "ms per iteration", …
 //   anything else       ignored, with a note
 //
-// Title rows may precede the header. base/text_table.h describes the field separators.
+// base/table.h finds the header and the units.
 //
 //   const MeasuredSteps steps = read_measured_steps("steps.csv");
 //   steps.rows.front().overrides;         // {"topology.nodes=2", "cluster.message_size=1 MB"}
@@ -21,6 +21,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace consim::run {
@@ -41,6 +42,6 @@ struct MeasuredSteps {
 /// Also reads the output of nccl-tests (nccl_tests.h), which needs the scenario's number of nodes.
 MeasuredSteps read_measured_steps(const std::string& path, int nodes = 1);
 /// Reads a table that is passed as text.
-MeasuredSteps parse_measured_steps(std::string source, std::string text);
+MeasuredSteps parse_measured_steps(const std::string& source, std::string_view text);
 
 }  // namespace consim::run

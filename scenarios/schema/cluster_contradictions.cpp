@@ -335,12 +335,11 @@ class ClusterContradictions : private Inspection {
       check_placement(*regions, host_count(network, static_cast<int>(nodes())));
     if (const auto* file = std::get_if<sim::FabricFile>(&network.fabric)) {
       const int hosts = host_count(network, static_cast<int>(nodes()));
-      if (file->vertices < hosts || !file->connected)
+      if (file->vertices < hosts)
         add("cluster.network.fabric.path",
-            file->connected
-                ? fmt::format("the file has {} vertices for {} hosts", file->vertices, hosts)
-                : "the file's graph is not connected",
-            "expected a vertex for each host, and a path between any two");
+            fmt::format("{}: the file has {} vertices for {} hosts", file->path, file->vertices,
+                        hosts),
+            "expected a vertex for each host");
     }
   }
 

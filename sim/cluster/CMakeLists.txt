@@ -16,7 +16,7 @@ consim_embed(links consim::sim::embedded_links sim/cluster/nodes/embedded_profil
 consim_add_module(cluster
   HEADERS
     nodes/distribution.h nodes/disturbances.h nodes/embedded_profiles.h nodes/profiles.h
-    fabrics/delays.h fabrics/fabric.h fabrics/fabric_file.h fabrics/fabric_kinds.h fabrics/flows.h fabrics/network.h
+    fabrics/delays.h fabrics/fabric.h fabrics/fabric_kinds.h fabrics/flows.h fabrics/network.h
     fabrics/region_fabric.h
     client_config.h server_transfers.h
     cluster.h collective.h group_cost.h idle_network.h link_changes.h link_schedule.h links.h nccl_sends.h network_cost.h pipelined_ring.h
@@ -25,7 +25,7 @@ consim_add_module(cluster
   SOURCES
     nodes/distribution.cpp nodes/disturbances.cpp nodes/profiles.cpp
     fabrics/delays.cpp fabrics/fabric.cpp fabrics/fabric_file.cpp fabrics/fabric_kinds.cpp fabrics/flows.cpp
-    fabrics/link_units.cpp fabrics/region_fabric.cpp fabrics/region_grid.cpp fabrics/region_pairs.cpp
+    fabrics/region_fabric.cpp fabrics/region_grid.cpp fabrics/region_pairs.cpp
     fabrics/region_table.cpp
     client_config.cpp client_speeds.cpp client_table.cpp server_transfers.cpp
     cluster.cpp collective.cpp direct_exchange.cpp gloo.cpp group_cost.cpp idle_network.cpp link_changes.cpp link_schedule.cpp

@@ -8,25 +8,20 @@
 #include <utility>
 
 #include "base/names.h"
-#include "sim/cluster/fabrics/fabric_file.h"
+#include "base/text_table.h"
 
 namespace consim::sim {
 namespace {
 
 using LinkEnds = std::vector<LinkEnd>;
 
-std::string_view without_blanks(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
-  return text.substr(0, text.find_last_not_of(' ') + 1);
-}
-
 // Returns the text after a leading word and its blank or underscore, ignoring letter case.
 std::optional<std::string_view> after_word(std::string_view text, std::string_view word) {
-  if (lowercase_name(text.substr(0, word.size())) != word) return std::nullopt;
+  if (base::lowercase(text.substr(0, word.size())) != word) return std::nullopt;
   text.remove_prefix(word.size());
   if (text.empty() || ('0' <= text[0] && text[0] <= '9')) return text;
   if (text[0] != ' ' && text[0] != '_') return std::nullopt;
-  return without_blanks(text.substr(1));
+  return base::trimmed(text.substr(1));
 }
 
 std::optional<int> end_number(std::string_view text) {
@@ -39,11 +34,11 @@ std::optional<int> end_number(std::string_view text) {
 // Returns every way to read a text as two ends, since their names may contain dashes and blanks.
 std::vector<std::pair<std::string_view, std::string_view>> two_ends(std::string_view text) {
   std::vector<std::pair<std::string_view, std::string_view>> found;
-  const std::string lower = lowercase_name(text);
+  const std::string lower = base::lowercase(text);
   for (const std::string_view sign : {"–", "—", "-", "--", "<->", "↔", ",", "/", " and ", " "})
     for (std::size_t at = 0; (at = lower.find(sign, at + 1)) != std::string::npos;)
-      found.emplace_back(without_blanks(text.substr(0, at)),
-                         without_blanks(text.substr(at + sign.size())));
+      found.emplace_back(base::trimmed(text.substr(0, at)),
+                         base::trimmed(text.substr(at + sign.size())));
   return found;
 }
 
@@ -106,7 +101,7 @@ class LinkFinder {
     };
     for (const auto& [word, kind] : kWords)
       if (const auto number = number_after(word)) return {{kind, *number}};
-    if (lowercase_name(text) == "store") return {{"store", 0}};
+    if (base::lowercase(text) == "store") return {{"store", 0}};
     // With servers, a node may mean a GPU or a machine.
     const std::optional<int> number = number_after(fabric_.gpus > 1 ? "server" : "node");
     if (!number || (!hosts_.empty() && *number >= std::ssize(hosts_))) return {};
@@ -151,7 +146,7 @@ std::string link_name(const Fabric& fabric, int link, std::string_view dash) {
 std::vector<int> links_named(const Fabric& fabric, const std::vector<int>& hosts,
                              std::string_view text) {
   LinkFinder finder(fabric, hosts);
-  finder.read(without_blanks(text));
+  finder.read(base::trimmed(text));
   std::vector<int> links = finder.links();
   for (const int link : links)
     if (link_name(fabric, link) == text || link_name(fabric, link, "-") == text) return {link};
@@ -160,13 +155,13 @@ std::vector<int> links_named(const Fabric& fabric, const std::vector<int>& hosts
 
 bool names_server_link(std::string_view text) {
   const auto is_server = [](std::string_view end) {
-    const std::string name = lowercase_name(after_word(end, "the").value_or(end));
+    const std::string name = base::lowercase(after_word(end, "the").value_or(end));
     return name == "parameter server" || name == "parameter_server" || name == "server";
   };
   const auto is_switch = [](std::string_view end) { return after_word(end, "switch") == "0"; };
   for (const auto& [one, other] : two_ends(text))
     if ((is_server(one) && is_switch(other)) || (is_switch(one) && is_server(other))) return true;
-  return is_server(without_blanks(text));
+  return is_server(base::trimmed(text));
 }
 
 }  // namespace consim::sim

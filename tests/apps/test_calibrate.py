@@ -179,16 +179,16 @@ class Calibrate(program.ProgramTest):
 
     def test_wrong_input_is_refused(self):
         scenario = self.scenario(SCENARIO)
-        for text, says in (("", "steps.csv:1:1: the table has no measurements"),
+        for text, says in (("", "steps.csv:1:1: the table is empty"),
                            ("topology.nodes\n2\n", "steps.csv:1:1: found no column called step_seconds, only topology.nodes"),
                            ("topology.nodes,step_seconds\n2\n", "steps.csv:2:1: the row has 1 value; expected 2"),
                            ("topology.nodes,step_seconds\n2,0,12\n", "3 values; expected 2, as in the header; quote values with a decimal comma"),
-                           ("topology.nodes;step_seconds\n2;0,12 s\n", "its unit belongs in the header"),
+                           ("topology.nodes;step time\n2;0,12\n", "or a unit in the name"),
                            ("topology.nodes,step_seconds\n2,-1\n", 'steps.csv:2:3: found "-1"; expected a positive time'),
                            ("topology.nodes,step_seconds\n0,1\n", "steps.csv:2:1: topology.nodes: found 0"),
                            ('topology.nodes,step_seconds\n"2,1\n', "steps.csv:2:1: found an unmatched quotation mark"),
-                           ("step_seconds,nodes,Nodes\n1,2,2\n", "steps.csv:1:20: found several columns called topology.nodes"),
-                           ("step (s),step (ms)\n1,2\n", "steps.csv:1:10: found times in both")):
+                           ("step_seconds,nodes,Nodes\n1,2,2\n", "steps.csv: found several columns called topology.nodes"),
+                           ("step (s),step (ms)\n1,2\n", 'steps.csv: both "step (s)" and "step (ms)"')):
             self.refused("calibrate", scenario, "--measured", self.measured(text), "--fit", "cluster.step_time", says=[says])
         twice = ("--fit", "cluster.step_time", "--fit", "cluster.step_time")
         self.refused("calibrate", scenario, "--measured", self.rows(), *twice, says=["given twice"])

@@ -57,10 +57,23 @@ BOOST_DATA_TEST_CASE(malformed_sizes_are_nothing, data::make(kNoSizes), text) {
   BOOST_TEST(!parse_bytes(text).has_value());
 }
 
-const Written<double> kRates[] = {{"10 Gbit/s", 1.25e9}, {"1 bit/s", 0.125}, {"300 GB/s", 3e11},
-                                  {"8 kbit/s", 1000},    {"1 B/s", 1},       {"2.5Mbit/s", 312500},
-                                  {"10 Gb/s", 1.25e9},   {"10GbE", 1.25e9},  {"100 Mbps", 1.25e7},
-                                  {"10 GBit/s", 1.25e9}, {"1 GBps", 1e9},    {"8 Kb/s", 1000}};
+const Written<double> kRates[] = {{"10 Gbit/s", 1.25e9},
+                                  {"1 bit/s", 0.125},
+                                  {"300 GB/s", 3e11},
+                                  {"8 kbit/s", 1000},
+                                  {"1 B/s", 1},
+                                  {"2.5Mbit/s", 312500},
+                                  {"10 Gb/s", 1.25e9},
+                                  {"10GbE", 1.25e9},
+                                  {"100 Mbps", 1.25e7},
+                                  {"10 GBit/s", 1.25e9},
+                                  {"1 GBps", 1e9},
+                                  {"8 Kb/s", 1000},
+                                  {"8 Mbits/s", 1e6},
+                                  {"8 Mbit/sec", 1e6},
+                                  {"8 mbps", 1e6},
+                                  {"2 MiB/s", 2'097'152},
+                                  {"3 megabytes per second", 3e6}};
 
 BOOST_DATA_TEST_CASE(written_bandwidths_are_read, data::make(kRates), written) {
   const auto rate = parse_bandwidth(written.text);
@@ -68,8 +81,8 @@ BOOST_DATA_TEST_CASE(written_bandwidths_are_read, data::make(kRates), written) {
   BOOST_TEST(rate->bytes_per_second == written.value);
 }
 
-const char* const kNoRates[] = {"",         "10",      "10 Gbit", "0 Gbit/s",   "-1 Gbit/s",
-                                "inf GB/s", "nan B/s", "10G",     "1e308 GB/s", "10 gb/s"};
+const char* const kNoRates[] = {"",        "10",  "10 Gbit",    "0 Gbit/s", "-1 Gbit/s", "inf GB/s",
+                                "nan B/s", "10G", "1e308 GB/s", "10 gb/s",  "10 GBPS"};
 
 BOOST_DATA_TEST_CASE(malformed_bandwidths_are_nothing, data::make(kNoRates), text) {
   BOOST_TEST(!parse_bandwidth(text).has_value());
@@ -175,10 +188,10 @@ BOOST_DATA_TEST_CASE(written_durations_are_read, data::make(kWritten), written) 
   BOOST_TEST(duration->count() == written.nanoseconds);
 }
 
-const char* const kMalformed[] = {"",       " ",       "12",      "ms",     "12 parsec", "12 MS",
+const char* const kMalformed[] = {"",       " ",       "12",      "ms",     "12 parsec", "12 US",
                                   "1 2 ms", "-1 ns",   "nan s",   "inf s",  "1e400 s",   "0x10 s",
                                   "+1 s",   "1,500 s", "12 ms s", "300 y",  "9.3e18 ns", "1e10 s",
-                                  "12\tms", "1e s",    "- 1 s",   "12ms\n", "2562048 h", "--1 s"};
+                                  "12 m s", "1e s",    "- 1 s",   "12ms\n", "2562048 h", "--1 s"};
 
 BOOST_DATA_TEST_CASE(malformed_durations_are_nothing, data::make(kMalformed), text) {
   BOOST_TEST(!parse_duration(text).has_value());

@@ -255,7 +255,7 @@ class Values(unittest.TestCase):
                 run(SERVER, keys)
         for text, message in (
             ("latency\n1 s\n", "1 rows for 20 clients"),
-            ("latency\n" + "5\n" * CLIENTS, r"phones.csv:2:1.*its unit in the header"),
+            ("latency\n" + "5\n" * CLIENTS, r"phones.csv:2:1.*a unit in the name"),
             ("client,latency\n" + "0,1 s\n" * CLIENTS, "each of 0 to 19 once"),
             ("ping\n" + "1 s\n" * CLIENTS, "no column of speeds"),
         ):

@@ -419,7 +419,7 @@ BOOST_AUTO_TEST_CASE(a_wrong_network_is_reported_at_its_place) {
              std::string::npos);
   BOOST_TEST(
       problems_of_network(replaced("}", "  2 -- b [bandwidth=\"1 GB/s\", latency=\"1 us\"]}"))
-          .find("several links connect the same two vertices") != std::string::npos);
+          .find(R"(several links connect "2" and "b")") != std::string::npos);
   BOOST_TEST(problems_of_network("graph { 0 -- 1 }").find("no edge has a bandwidth or a latency") !=
              std::string::npos);
 }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <deque>
 #include <optional>
 #include <ranges>
 
@@ -89,14 +90,13 @@ bool has_commas_in_names(std::string_view text) {
 class EdgeListReader {
  public:
   EdgeListReader(const GraphSource& source, bool commas_in_names)
-      : source_(source), table_(source.text), commas_in_names_(commas_in_names) {
+      : source_(source), table_(source.text, source.name), commas_in_names_(commas_in_names) {
     if (!source.wants_weights()) columns_.weight = std::size_t(-1);
+    if (has_units()) table_.keep_units(2);
   }
 
   SourceGraph read() {
     if (is_adjacency_list(source_.name)) return read_neighbours(0);
-    if (const auto& ambiguity = table_.ambiguity(); ambiguity.is_error)
-      source_.refuse(ambiguity.offset, "that " + ambiguity.text, ambiguity.kAllowed);
     skip_to_names();
     if (!columns_.are_named) skip_titles();
     const Layout layout = columns_.are_named ? Layout() : layout_of(table_);
@@ -136,39 +136,46 @@ class EdgeListReader {
 
  private:
   bool is_directed() const { return source_.directed.value_or(false); }
+  // A table of values with units, such as a fabric's links, needs a header.
+  bool has_units() const { return source_.number.parse != nullptr; }
 
   [[noreturn]] void refuse_numbers(const Field& first) const {
     source_.refuse(first.offset, "a line of numbers that doesn't fit the lines below it",
                    allowed() + ", below any header; start a comment with #");
   }
 
-  void skip_title() {
-    table_.next();
-    if (table_.is_line_of_numbers()) refuse_numbers(table_.row()[0]);
-    source_.skip("the title");
+  // Where the header is optional, a comment counts only if it changes the order of the columns and
+  // can't be a sentence, such as "# source to target".
+  bool is_comment_header(base::TextTable line, const Columns& named) const {
+    if (has_units()) return true;
+    const std::size_t names = line.row().size();
+    return (named.from != 0 || named.to != 1) && line.next() && line.row().size() == names &&
+           (line.separator() != ' ' || names == 2 || named.weight < names);
   }
 
-  // Skips a title above the header row.
+  // Finds the header. Where it is optional, only lines with a single text may precede it: after the
+  // edge "a,u", the row "u,v" is an edge too.
   void skip_to_names() {
-    base::TextTable ahead(source_.text);
-    for (int titles = 0; titles <= kMaxTitleRows && ahead.next(); ++titles) {
-      const std::optional<Columns> named = named_columns(ahead.row(), source_.number.name);
-      // Only a title may precede the header: after the edge "a,u", the row "u,v" is an edge too.
-      const auto has_text = [](const Field& field) { return !field.text.empty(); };
-      if (place_of(ahead.row(), "shared name") < ahead.row().size() && !named)
-        source_.refuse(ahead.row()[0].offset, "a Cytoscape edge table, which has no node columns",
+    bool may_follow = true;
+    const std::optional<int> titles = table_.find_header([&](const base::TextTable& line) {
+      if (!may_follow) return false;
+      const std::optional<Columns> named = named_columns(line.row(), source_.number.name);
+      if (line.is_comment()) return named && is_comment_header(line, *named);
+      if (place_of(line.row(), "shared name") < line.row().size() && !named)
+        source_.refuse(line.row()[0].offset, "a Cytoscape edge table, which has no node columns",
                        "export the network as GraphML, or as SIF with the extension .txt");
-      if (!named && std::ranges::count_if(ahead.row(), has_text) > 1) return;
-      if (!named) continue;
-      if (are_nodes(ahead, *named)) return;
-      columns_ = *named;
-      for (int row = 0; row < titles; ++row) skip_title();
-      table_.next();
-      skip_names_of_rows();
-      if (columns_.may_be_weight && !has_numbers_below(table_)) columns_.weight = std::size_t(-1);
-      record_columns(ahead.row(), *named);
-      return;
-    }
+      const auto is_filled = [&](const Field& field) {
+        return has_units() ? is_measurement(line, field.text) : !field.text.empty();
+      };
+      may_follow = !named && std::ranges::count_if(line.row(), is_filled) <= (has_units() ? 0 : 1);
+      return named && !are_nodes(line, *named);
+    });
+    if (!titles) return;
+    if (*titles > 0) source_.skip("the title");
+    const Columns named = columns_ = named_columns(table_.row(), source_.number.name).value();
+    skip_names_of_rows();
+    if (columns_.may_be_weight && !has_numbers_below(table_)) columns_.weight = std::size_t(-1);
+    record_columns(table_.row(), named);
   }
 
   void record_columns(std::span<const Field> header, const Columns& named) {
@@ -177,7 +184,7 @@ class EdgeListReader {
       if (i == named.from || i == named.to || (i == named.weight && has_weights)) continue;
       const std::string_view name = header[i].text;
       if (name.empty()) source_.skip("a column without a name");
-      if (source_.number.parse && !name.empty() && place_of(header, name) < i)
+      if (has_units() && !name.empty() && place_of(header, name) < i)
         source_.refuse(header[i].offset, fmt::format("a second column \"{}\"", name.substr(0, 60)),
                        "expected distinct column names");
       source_.saw(name);
@@ -197,7 +204,9 @@ class EdgeListReader {
                               return field.text.empty();
                             });
       if (!is_title) return;
-      skip_title();
+      table_.next();
+      if (table_.is_line_of_numbers()) refuse_numbers(table_.row()[0]);
+      source_.skip("the title");
     }
   }
 
@@ -219,7 +228,7 @@ class EdgeListReader {
     width_ = names;
     if (!ahead.next() || ahead.row().size() != names + 1 || ahead.row().back().text.empty()) return;
     // With units, a decimal comma is the likelier cause of an extra field.
-    if (source_.number.parse && table_.separator() == ',' && !ahead.row()[0].is_quoted) return;
+    if (has_units() && table_.separator() == ',' && !ahead.row()[0].is_quoted) return;
     source_.skip("the first field of each line, which has no header");
     ++width_;
     ++columns_.from;
@@ -229,6 +238,10 @@ class EdgeListReader {
 
   NodeId node(const Field& field) {
     check_name(field);
+    // numpy.savetxt writes 10 as 1.0e+01, which would be sorted before 2.0e+00.
+    if (has_units() && field.text.find("e+") != std::string_view::npos)
+      if (const std::optional<double> number = table_.number(field.text))
+        return nodes_.add(respelled_.emplace_back(fmt::format("{}", *number)));
     return nodes_.add(without_zeros(field.text));
   }
 
@@ -492,6 +505,7 @@ class EdgeListReader {
   bool commas_in_names_;
   std::size_t width_ = std::size_t(-1);  // number of columns, if there is a header
   Columns columns_;
+  std::deque<std::string> respelled_;  // names that the text doesn't contain
   NodeNames nodes_;
   std::vector<SourceEdge> edges_;
   std::string remark_;

@@ -67,14 +67,10 @@ constexpr struct {
                    {"digraph {", GraphFormat::kDot},
                    {"graph [", GraphFormat::kGml}};
 
-bool begins_with(std::string_view text, std::string_view beginning) {
-  return std::ranges::equal(text.substr(0, beginning.size()), beginning, {}, lower, lower);
-}
-
 std::optional<GraphFormat> format_by_beginning(std::string_view text) {
   text = base::without_bom(text);
   for (const auto& [beginning, format] : kBeginnings)
-    if (begins_with(text, beginning)) return format;
+    if (is_word(text.substr(0, beginning.size()), base::lowercase(beginning))) return format;
   return is_dimacs(text) ? std::optional(GraphFormat::kEdgeList) : std::nullopt;
 }
 
@@ -163,6 +159,7 @@ FileGraph assemble(const GraphSource& source, SourceGraph read) {
   for (std::size_t k = 0; k < edges.size(); ++k) {
     if (k > 0 && edges[k].edge == edges[k - 1].edge) {
       ++result.duplicates;
+      result.duplicate = edges[k].edge;
       const bool both_lack = std::isnan(edges[k].weight) && std::isnan(edges[k - 1].weight);
       if (weighted && !both_lack && edges[k].weight != edges[k - 1].weight) {
         if (source.number.parse)
@@ -223,12 +220,7 @@ struct Name {
 }  // namespace
 
 void GraphSource::refuse(std::size_t offset, std::string what, std::string allowed) const {
-  const auto [line, column] = base::place_in(text, offset);
-  throw base::InputError(base::Problem{.file = name,
-                                       .line = line,
-                                       .column = column,
-                                       .what = "found " + std::move(what),
-                                       .allowed = std::move(allowed)});
+  base::refuse_at(name, text, offset, "found " + std::move(what), std::move(allowed));
 }
 
 void GraphSource::saw(std::string_view attribute) const {
@@ -355,7 +347,7 @@ FileGraph read_graph_file(const std::string& path, const GraphReading& reading) 
     // These formats could pass for edge lists.
     if (!format || *format == GraphFormat::kEdgeList) {
       using Kinds = base::FileKinds;
-      base::refuse_signature(text, path, kGraphFile, Kinds::kNumpy | Kinds::kGraph);
+      base::refuse_signature(text, path, kGraphFile, Kinds::kGraph);
       base::refuse_known_file(path, kGraphFile, Kinds::kStandIn | Kinds::kMarkup);
     }
     if (!format)

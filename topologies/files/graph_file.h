@@ -91,6 +91,7 @@ struct FileGraph {
   std::vector<std::string> unread = {};
   /// Descriptions of other ignored content, such as "the title".
   std::vector<std::string> skipped = {};
+  Edge duplicate = {};  ///< one of the duplicate edges, if there are any
   /// Returns whether both give the same topology. Ignores the members from `names` on.
   bool operator==(const FileGraph& other) const {
     return graph == other.graph && weights == other.weights && self_loops == other.self_loops &&

@@ -6,6 +6,7 @@
 #include <array>
 #include <cmath>
 #include <cstring>
+#include <utility>
 #include <vector>
 
 #include "base/check.h"
@@ -24,6 +25,7 @@ namespace {
 using Field = base::TextTable::Field;
 using Fields = std::span<const Field>;
 
+constexpr std::string_view kNpyStart = "\x93NUMPY";
 constexpr std::string_view kHeader = "row,column,weight";
 constexpr std::array<std::string_view, 3> kTriplet = {"row", "column", "weight"};
 
@@ -35,20 +37,22 @@ struct Weight {
 class Parser {
  public:
   Parser(std::string_view text, const std::string& name, int nodes)
-      : text_(text), table_(text), name_(name), nodes_(nodes) {}
+      : text_(text), table_(text, name), nodes_(nodes) {}
 
   std::vector<Weight> parse() {
-    if (const auto& ambiguity = table_.ambiguity(); ambiguity.is_error)
-      refuse(ambiguity.offset, ambiguity.text, ambiguity.kAllowed);
-    do {
-      if (!table_.next()) refuse(text_.size(), "found no weights", allowed());
-    } while (is_title());
-    if (names_triplets(table_.row())) {
+    const auto is_header = [&](const base::TextTable& line) {
+      return names_triplets(line.row()) && (!line.is_comment() || line.row().size() == 3);
+    };
+    if (table_.find_header(is_header)) {
+      names_triplets(table_.row());
       const std::size_t fields = table_.row().size();
       while (table_.next()) add_triplet(table_.row(), fields);
-    } else {
-      add_table();
+      return std::move(weights_);
     }
+    do {
+      if (!table_.next()) table_.reject(text_.size(), "found no weights", allowed());
+    } while (is_title());
+    add_table();
     return std::move(weights_);
   }
 
@@ -56,15 +60,6 @@ class Parser {
   std::string allowed() const {
     return fmt::format("expected {0} lines of {0} numbers, or a table with the header {1}", nodes_,
                        kHeader);
-  }
-
-  [[noreturn]] void refuse(std::size_t offset, std::string what, std::string allowed = "") const {
-    const auto [line, column] = base::place_in(text_, offset);
-    throw base::InputError(base::Problem{.file = name_,
-                                         .line = line,
-                                         .column = column,
-                                         .what = std::move(what),
-                                         .allowed = std::move(allowed)});
   }
 
   // Detects the header row,column,weight, in any order and possibly next to an index column.
@@ -75,23 +70,26 @@ class Parser {
 
   double number(const Field& field) const {
     if (const std::optional<double> value = table_.number(field.text)) return *value;
-    refuse(field.offset, fmt::format("found \"{:.60}\"", field.text), "expected a finite number");
+    table_.reject(field.offset, fmt::format("found \"{:.60}\"", field.text),
+                  "expected a finite number");
   }
 
   int node(const Field& field) const {
     const double value = number(field);
     if (value != static_cast<double>(static_cast<std::int64_t>(std::clamp(value, -1e15, 1e15))))
-      refuse(field.offset, fmt::format("found \"{:.60}\"", field.text), "expected a node index");
+      table_.reject(field.offset, fmt::format("found \"{:.60}\"", field.text),
+                    "expected a node index");
     if (value < 0 || value >= nodes_)
-      refuse(field.offset, fmt::format("found node {} in a graph of {} nodes", field.text, nodes_),
-             fmt::format("expected 0 to {}", nodes_ - 1));
+      table_.reject(field.offset,
+                    fmt::format("found node {} in a graph of {} nodes", field.text, nodes_),
+                    fmt::format("expected 0 to {}", nodes_ - 1));
     return static_cast<int>(value);
   }
 
   void add_triplet(Fields row, std::size_t fields) {
     if (row.size() != fields)
-      refuse(row[0].offset, fmt::format("found {} fields", row.size()),
-             fmt::format("expected {}, as in the header", fields));
+      table_.reject(row[0].offset, fmt::format("found {} fields", row.size()),
+                    fmt::format("expected {}, as in the header", fields));
     weights_.push_back({node(row[triplet_[0]]), node(row[triplet_[1]]), number(row[triplet_[2]])});
   }
 
@@ -136,22 +134,21 @@ class Parser {
     for (; more; more = table_.next(), ++row) {
       const Fields fields = table_.row();
       if (row == nodes_)
-        refuse(fields[0].offset, fmt::format("found more than {} lines", nodes_), allowed());
+        table_.reject(fields[0].offset, fmt::format("found more than {} lines", nodes_), allowed());
       if (fields.size() != width + extra)
-        refuse(fields.back().offset, fmt::format("found {} numbers", fields.size() - extra),
-               allowed());
+        table_.reject(fields.back().offset, fmt::format("found {} numbers", fields.size() - extra),
+                      allowed());
       for (std::size_t column = 0; column < width; ++column)
         if (const double weight = number(fields[column + extra]); weight != 0)
           weights_.push_back({row, static_cast<int>(is_matched ? order[column] : column), weight});
     }
     if (row < nodes_)
-      refuse(text_.size(), fmt::format("the file ends after {} of {} lines", row, nodes_),
-             allowed());
+      table_.reject(text_.size(), fmt::format("the file ends after {} of {} lines", row, nodes_),
+                    allowed());
   }
 
   std::string_view text_;
   base::TextTable table_;
-  const std::string& name_;
   int nodes_;
   std::array<std::size_t, 3> triplet_ = {};  // indices of the fields row, column and weight
   std::vector<Weight> weights_;
@@ -201,7 +198,7 @@ std::vector<Weight> parse_npy(std::string_view bytes, const std::string& name, i
 
 MixingMatrix parse_mixing_matrix(std::string_view text, const std::string& name, int nodes) {
   CONSIM_ASSERT(nodes >= 1, nodes);
-  std::vector<Weight> weights = text.starts_with("\x93NUMPY") ? parse_npy(text, name, nodes)
+  std::vector<Weight> weights = text.starts_with(kNpyStart) ? parse_npy(text, name, nodes)
                                 : text.starts_with("%%MatrixMarket")
                                     ? parse_matrix_market(text, name, nodes)
                                     : Parser(text, name, nodes).parse();
@@ -305,7 +302,9 @@ std::optional<MixingMatrix> with_exact_sums(const MixingMatrix& w) {
 
 MixingMatrix read_mixing_matrix(const std::string& path, int nodes) {
   try {
-    return parse_mixing_matrix(base::read_table_file(path, kMaxMixingBytes), path, nodes);
+    std::string content = base::read_text_file(path, kMaxMixingBytes);
+    if (!content.starts_with(kNpyStart)) content = base::table_text(std::move(content), path);
+    return parse_mixing_matrix(content, path, nodes);
   } catch (const base::InputError&) {
     base::refuse_known_file(path, "a mixing matrix in a CSV, .npy or Matrix Market file",
                             ~base::FileKinds::kNumpy);

@@ -8,7 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "base/joined.h"
 #include "base/names.h"
+#include "base/table.h"
 #include "topologies/files/graph_source.h"
 
 namespace consim::topologies {
@@ -43,29 +45,7 @@ constexpr WordPair kPairs[] = {{"from", "to"},
                                {"1", "2", false},
                                {"a", "b", false}};
 
-enum class Sign : std::uint8_t { kOther, kDigit, kSmall, kCapital };
-Sign sign_of(char c) {
-  if ('0' <= c && c <= '9') return Sign::kDigit;
-  if ('A' <= c && c <= 'Z') return Sign::kCapital;
-  return ('a' <= c && c <= 'z') || static_cast<unsigned char>(c) >= 0x80 ? Sign::kSmall
-                                                                         : Sign::kOther;
-}
-
-// Splits a name into words: FromNode1, from_node_1 and "from node 1" all give " from node 1 ".
-std::string words_of(std::string_view name) {
-  std::string words = " ";
-  Sign before = Sign::kOther;
-  for (const char c : name) {
-    const Sign sign = sign_of(c);
-    const bool goes_on = sign == before || (before == Sign::kCapital && sign == Sign::kSmall);
-    if (!goes_on && words.back() != ' ') words += ' ';
-    if (sign != Sign::kOther) words += lower(c);
-    before = sign;
-  }
-  return words.back() == ' ' ? words : words + ' ';
-}
-
-// Returns `words` with `word` removed, or nullopt if it doesn't occur.
+// Returns `words`, such as " from node 1 ", with `word` removed, or nullopt if it doesn't occur.
 std::optional<std::string> without(std::string words, std::string_view word) {
   const std::size_t at = words.find(" " + std::string(word) + " ");
   if (at == std::string::npos) return std::nullopt;
@@ -143,10 +123,7 @@ bool is_matrix_below(TextTable table, std::span<const Field> names, std::size_t 
   return (names.empty() || are_names) && is_matrix(cells, nodes);
 }
 
-bool is_arrow(std::string_view word) {
-  return !word.empty() &&
-         std::ranges::all_of(word, [](char c) { return sign_of(c) == Sign::kOther; });
-}
+bool is_arrow(std::string_view word) { return !word.empty() && base::split_name(word).empty(); }
 
 // Detects a relation: an arrow, or a word that all rows have between two nodes ("a binds b").
 bool is_relation(std::string_view word, const std::set<std::string_view>& before,
@@ -205,7 +182,7 @@ std::vector<std::size_t> rows_of_columns(TextTable table) {
 std::optional<Columns> named_columns(std::span<const Field> row, std::string_view number) {
   std::vector<std::string> names;
   for (const Field& field : row.first(std::min(row.size(), kFirstRows)))
-    names.push_back(words_of(field.text));
+    names.push_back(' ' + base::joined(base::split_name(field.text), "", "{} "));
   std::optional<Columns> best;
   std::size_t others = std::size_t(-1);
   for (const WordPair& pair : kPairs)

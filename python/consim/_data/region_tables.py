@@ -52,8 +52,9 @@ def _stored_clients(key: str, columns: Any) -> str:
         frame = pandas.DataFrame(columns)
     except ValueError as error:
         raise _engine.InputError(f"{key}: {error}; expected columns with one value for each client") from None
-    # The labels of rows that were filtered or sorted may or may not be clients, so only a named index counts.
-    text = frame.to_csv(index=frame.index.name is not None, lineterminator="\n", float_format="%.16e")
+    # Only a named index counts. The engine rejects unnamed numbers that are out of order, which may be clients.
+    is_shuffled = frame.index.dtype.kind in "iu" and not frame.index.is_monotonic_increasing
+    text = frame.to_csv(index=frame.index.name is not None or is_shuffled, lineterminator="\n", float_format="%.16e")
     return topologies.stored([text], ".csv", key)
 
 

@@ -1,5 +1,4 @@
-#include "sim/cluster/fabrics/fabric_file.h"
-
+// Reads the links of a fabric from a graph file.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -10,31 +9,34 @@
 
 #include "base/errors.h"
 #include "base/file_kinds.h"
+#include "base/joined.h"
+#include "base/table.h"
 #include "sim/cluster/fabrics/fabric_kinds.h"
-#include "sim/cluster/fabrics/link_units.h"
 #include "topologies/files/graph_file.h"
 #include "topologies/graph_structure.h"
 
 namespace consim::sim {
 namespace {
 
+using base::ColumnKind;
+using base::kBandwidthColumn;
+using base::kLatencyColumn;
 using topologies::FileGraph;
-
-std::optional<double> parse_link_latency(std::string_view text) {
-  const auto found = base::parse_duration(text);
-  return found ? std::optional(static_cast<double>(found->count())) : std::nullopt;
-}
-
-std::optional<double> parse_link_bandwidth(std::string_view text) {
-  const auto found = base::parse_bandwidth(text);
-  if (!found || found->bytes_per_second <= 0) return std::nullopt;
-  return found->bytes_per_second;
-}
 
 [[noreturn]] void reject_links(const std::string& path, std::string what, std::string allowed) {
   base::refuse_known_file(path, "a graph file with the bandwidth or latency of each link");
-  throw base::InputError(
-      base::Problem{.file = path, .what = std::move(what), .allowed = std::move(allowed)});
+  base::refuse_file(path, std::move(what), std::move(allowed));
+}
+
+// Formats without names count their vertices from 1, but the rows of a plain matrix count from 0.
+std::string vertex_name(const FileGraph& file, int vertex) {
+  if (vertex < std::ssize(file.names)) return file.names[static_cast<std::size_t>(vertex)];
+  return std::to_string(vertex + (file.format == topologies::GraphFormat::kEdgeList ? 0 : 1));
+}
+
+std::string ends_of_link(const FileGraph& file, topologies::Edge edge) {
+  return fmt::format(R"("{:.60}" and "{:.60}")", vertex_name(file, edge.from),
+                     vertex_name(file, edge.to));
 }
 
 // Reads the links with the direction that the file gives them, and lists all attributes as unread.
@@ -42,46 +44,29 @@ FileGraph survey_links(const std::string& path) {
   const auto any = [](std::string_view) { return std::optional(0.0); };
   FileGraph file = topologies::read_graph_file(path, true, {"no attribute", any, ""});
   if (file.duplicates > 0)
-    reject_links(path, "several links connect the same two vertices",
+    reject_links(path, "several links connect " + ends_of_link(file, file.duplicate),
                  "expected each link once, or once per direction in a table or a directed graph; "
                  "replace parallel links by one with their total bandwidth");
   return file;
 }
 
 // Returns the attribute that holds a property, or "". Its name takes precedence over its synonym.
-std::string header_of(const LinkColumn& column, const FileGraph& survey, const std::string& path) {
-  for (const std::string_view word : {column.name, column.synonym}) {
-    std::string found;
-    for (const std::string& header : survey.unread) {
-      if (!column.is_called(word, header)) continue;
-      if (!found.empty())
-        reject_links(path,
-                     fmt::format(R"(both "{}" and "{}" give the {})", found, header, column.name),
-                     "expected one of them");
-      found = header;
-    }
-    if (!found.empty()) return found;
-  }
-  return "";
-}
-
-// Returns a header with a unit, in a spelling that all file formats allow.
-std::string with_unit(const LinkColumn& column, const std::string& header) {
-  return header + (&column == &kLatencyColumn ? "_ms" : "_mbps");
+std::string header_of(const ColumnKind& column, const FileGraph& survey, const std::string& path) {
+  const auto rank = [&](std::string_view header) {
+    const base::Heading heading = column.heading(header);
+    return heading.match(column.synonym) == 2 ? 3 : 2 * heading.match(column.name);
+  };
+  const auto found = base::best_column(survey.unread, rank, column.name, path);
+  return found ? survey.unread[*found] : "";
 }
 
 // Only the bandwidth may differ between the two directions of a link.
-FileGraph read_link_column(const LinkColumn& column, const std::string& header,
+FileGraph read_link_column(const ColumnKind& column, const std::string& header,
                            FabricFile& fabric) {
-  const std::string unit = column.unit_in(header);
-  std::string note = note_on_unit(unit);
-  const auto parse = [&](std::string_view text) {
-    const std::optional<double> value = column.value_of(text, unit);
-    if (value && note.empty()) note = note_on_unit(unit_of_value(text));
-    return value;
-  };
-  topologies::EdgeNumber number{header, parse, std::string(column.allowed)};
-  if (unit.empty()) number.allowed += ", or a unit in the name, as in " + with_unit(column, header);
+  std::string note;
+  const std::string unit = column.heading(header).unit;
+  const auto parse = [&](std::string_view text) { return column.value_of(text, unit, &note); };
+  const topologies::EdgeNumber number{header, parse, column.expected(header)};
   FileGraph file =
       &column == &kBandwidthColumn
           ? topologies::read_graph_file(fabric.path, true, number)
@@ -91,7 +76,7 @@ FileGraph read_link_column(const LinkColumn& column, const std::string& header,
 }
 
 // Returns whether any value of a column is valid.
-bool is_readable(const LinkColumn& column, const std::string& header, const std::string& path) {
+bool is_readable(const ColumnKind& column, const std::string& header, const std::string& path) {
   bool found = false;
   const auto look = [&](std::string_view text) {
     found |= column.value_of(text, "").has_value();
@@ -110,7 +95,7 @@ double value_along(const LinkValues& values, topologies::Edge edge) {
   return 0;
 }
 
-LinkValues given_values(const LinkColumn& column, const FileGraph& file, FabricFile& fabric) {
+LinkValues given_values(const ColumnKind& column, const FileGraph& file, FabricFile& fabric) {
   const std::vector<topologies::Edge> edges = file.graph.edge_list();
   LinkValues values;
   for (std::size_t k = 0; k < edges.size(); ++k)
@@ -119,7 +104,8 @@ LinkValues given_values(const LinkColumn& column, const FileGraph& file, FabricF
     if (!values.contains(edge) && values.contains({edge.to, edge.from}))
       reject_links(
           fabric.path,
-          fmt::format("a link is listed in both directions, but only one has a {}", column.name),
+          fmt::format("the link between {} is listed in both directions, but only one has a {}",
+                      ends_of_link(file, edge), column.name),
           "expected a value for each direction");
   std::map<topologies::Edge, bool> is_missing;
   for (const auto& [from, to] : edges)
@@ -132,15 +118,15 @@ LinkValues given_values(const LinkColumn& column, const FileGraph& file, FabricF
 }
 
 // Returns a property of the links that have it. Removes the attribute from `survey.unread`.
-LinkValues link_values(const LinkColumn& column, FileGraph& survey, FabricFile& fabric) {
+LinkValues link_values(const ColumnKind& column, FileGraph& survey, FabricFile& fabric) {
   const std::string header = header_of(column, survey, fabric.path);
   // The third column of three may have any name if its values have a unit.
   if (header.empty() && survey.unread.size() != 1) return {};
   // A synonym may mean something else, like the capacities of a flow problem. It then stays unread.
-  if (lowercase_name(header) == column.synonym && !is_readable(column, header, fabric.path)) {
+  if (base::lowercase(header) == column.synonym && !is_readable(column, header, fabric.path)) {
     fabric.notes.push_back(fmt::format(
-        R"("{}" isn't read as the {}, for which it needs a unit in its values or name, as in {})",
-        header, column.name, with_unit(column, header)));
+        R"("{}" isn't read as the {}, for which it needs a unit in its values or name, as in {}{})",
+        header, column.name, header, column.suffix));
     return {};
   }
   const std::string name = header.empty() ? std::string(column.name) : header;
@@ -148,7 +134,6 @@ LinkValues link_values(const LinkColumn& column, FileGraph& survey, FabricFile& 
   if (file.weights.empty()) return {};
   const std::string read = header.empty() ? survey.unread.front() : header;
   std::erase(survey.unread, read);
-  fabric.has_other_headers |= name != column.name;
   if (header.empty())
     fabric.notes.push_back(
         fmt::format("\"{}\" is read as the {} in each direction", read, column.name));
@@ -157,63 +142,28 @@ LinkValues link_values(const LinkColumn& column, FileGraph& survey, FabricFile& 
 
 // If a synonym was all that the file had, reading it shows what is wrong with its values.
 [[noreturn]] void reject_without_values(const FileGraph& survey, FabricFile& fabric) {
-  for (const LinkColumn* column : {&kBandwidthColumn, &kLatencyColumn})
+  for (const ColumnKind* column : {&kBandwidthColumn, &kLatencyColumn})
     if (const std::string header = header_of(*column, survey, fabric.path); !header.empty())
       read_link_column(*column, header, fabric);
-  reject_links(fabric.path, "no edge has a bandwidth or a latency",
-               "expected attributes or column headers with these names, and values with a unit; "
-               "for a matrix, use kind = \"regions\"");
+  reject_links(
+      fabric.path,
+      "no edge has a bandwidth or a latency" +
+          base::joined(survey.unread | std::views::take(20), "", "; \"{:.60}\" is neither"),
+      "expected attributes or column headers with these names, and values with a unit; "
+      "for a matrix, use kind = \"regions\"");
 }
 
-// Formats without names count their vertices from 1, but the rows of a plain matrix count from 0.
-std::vector<std::string> vertex_names(const FileGraph& file) {
-  std::vector<std::string> names = file.names;
-  const int first = file.format == topologies::GraphFormat::kEdgeList ? 0 : 1;
-  for (auto vertex = std::ssize(names); vertex < file.graph.nodes(); ++vertex)
-    names.push_back(std::to_string(first + vertex));
-  return names;
+void require_connected(const FileGraph& file, const std::string& path) {
+  const std::vector<int> hops = topologies::distances(file.graph, 0);
+  const auto other = static_cast<int>(std::ranges::find(hops, -1) - hops.begin());
+  if (other == file.graph.nodes()) return;
+  reject_links(
+      path,
+      "the graph is not connected: there is no path between " + ends_of_link(file, {0, other}),
+      "expected a path between any two vertices; check the spelling of their neighbors");
 }
 
 }  // namespace
-
-const LinkColumn kLatencyColumn{"latency", "delay", "expected a duration, such as 5 us",
-                                parse_link_latency};
-const LinkColumn kBandwidthColumn{"bandwidth", "capacity",
-                                  "expected a bandwidth, such as 10 Gbit/s", parse_link_bandwidth};
-
-std::string lowercase_name(std::string_view name) {
-  std::string lower(name);
-  for (char& c : lower)
-    if ('A' <= c && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return lower;
-}
-
-std::optional<double> LinkColumn::value_of(std::string_view text, std::string_view unit) const {
-  const std::string_view own = unit_of_value(text);
-  const std::string_view number = text.substr(0, text.find_first_not_of("0123456789+-.,eE "));
-  if (!own.empty()) unit = own;
-  const std::optional<double> value = parse(fmt::format("{} {}", number, unit));
-  return value ? value : parse(fmt::format("{} {}", number, usual_unit(unit)));
-}
-
-std::string LinkColumn::unit_in(std::string_view header) const {
-  header = header.substr(0, header.find_last_not_of(" )]") + 1);
-  const std::size_t before = header.find_last_of(" _([");
-  std::string unit(header.substr(before == std::string_view::npos ? 0 : before + 1));
-  if (unit == "gbps") unit = "Gbps";
-  if (unit == "mbps") unit = "Mbps";
-  // In "latency_min", the suffix means the minimum.
-  return lowercase_name(unit) != "min" && value_of("1", unit) ? unit : "";
-}
-
-bool LinkColumn::is_called(std::string_view word, std::string_view header) const {
-  const std::string lower = lowercase_name(header), unit = lowercase_name(unit_in(header));
-  if (unit.empty() || !lower.starts_with(word)) return lower == word;
-  std::string rest = lower.substr(word.size());
-  std::erase_if(
-      rest, [](char c) { return std::string_view(" _()[]").find(c) != std::string_view::npos; });
-  return rest == unit || rest == "in" + unit;
-}
 
 void read_links(FabricFile& fabric) {
   FileGraph survey = survey_links(fabric.path);
@@ -228,8 +178,10 @@ void read_links(FabricFile& fabric) {
     fabric.notes.push_back(std::move(note));
   fabric.has_latencies = !delays.empty();
   fabric.vertices = links.graph.nodes();
-  fabric.names = vertex_names(links);
-  fabric.connected = topologies::component_count(links.graph) == 1;
+  fabric.names.clear();
+  for (int vertex = 0; vertex < fabric.vertices; ++vertex)
+    fabric.names.push_back(vertex_name(links, vertex));
+  require_connected(links, fabric.path);
   fabric.cables.clear();
   for (const topologies::Edge& edge : links.graph.edge_list()) {
     const double forth = value_along(speeds, edge),

@@ -8,7 +8,6 @@
 #include "base/description/tagged.h"
 #include "base/errors.h"
 #include "base/large_variant_members.h"
-#include "sim/cluster/fabrics/fabric_file.h"
 #include "sim/cluster/nodes/profiles.h"
 
 namespace consim::sim {

@@ -70,16 +70,16 @@ struct DirectFabric {
 /// latency and a bandwidth for each.
 struct FabricFile {
   std::string path;
-  int vertices = 0;                ///< this and the following are read from the file
-  std::vector<Cable> cables = {};  ///< a bandwidth of 0 means HostLink::port
-  bool has_latencies = true;       ///< if false, HostLink::latency applies once per message
-  bool connected = true;
+  int vertices = 0;                     ///< this and the following are read from the file
+  std::vector<Cable> cables = {};       ///< a bandwidth of 0 means HostLink::port
+  bool has_latencies = true;            ///< if false, HostLink::latency applies once per message
   std::vector<std::string> notes = {};  ///< parts of the file that were ignored, merged or missing
-  bool has_other_headers = false;       ///< whether a column is read under a name such as "delay"
   std::vector<std::string> names = {};  ///< of the vertices
   bool operator==(const FabricFile&) const = default;
   static description::Part<FabricFile> part();
 };
+/// Reads the file at `fabric.path`, and fills in the other members. Throws InputError.
+void read_links(FabricFile& fabric);
 
 /// An object store, through which all messages pass. A node uploads a message once, however many
 /// nodes read it, and the downloads start when it is complete. The store itself has no limit.

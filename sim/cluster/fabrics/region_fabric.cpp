@@ -11,8 +11,6 @@
 #include "base/file_kinds.h"
 #include "base/quantity.h"
 #include "base/text_table.h"
-#include "sim/cluster/fabrics/fabric_file.h"
-#include "sim/cluster/fabrics/link_units.h"
 #include "sim/cluster/fabrics/region_table.h"
 
 namespace consim::sim {
@@ -21,7 +19,7 @@ namespace {
 using RegionValues = std::vector<std::optional<double>>;
 
 bool suggests_round_trips(const std::string& title) {
-  const std::string text = ' ' + lowercase_name(title);
+  const std::string text = ' ' + base::lowercase(title);
   const auto has = [&](const char* word) { return text.find(word) != std::string::npos; };
   return has("rtt") || has(" ping") || has("round");
 }
@@ -30,7 +28,7 @@ bool suggests_round_trips(const std::string& title) {
 class RegionReader {
  public:
   /// `names` holds the regions of the other matrix, and receives those of this one if it is empty.
-  RegionReader(const LinkColumn& column, RegionFabric& fabric, RegionNames& names)
+  RegionReader(const ColumnKind& column, RegionFabric& fabric, RegionNames& names)
       : column_(column), fabric_(fabric), names_(names) {}
 
   RegionValues read(const RegionMatrix& matrix, const std::optional<std::string>& unit) try {
@@ -41,6 +39,7 @@ class RegionReader {
     for (const std::optional<std::size_t>& from : places_)
       for (const std::optional<std::size_t>& to : places_)
         values_.push_back(from && to ? entry(*from, *to) : std::nullopt);
+    note(unit_note_);
     fill_gaps();
     if (is_latency() && !fabric_.round_trip &&
         std::ranges::any_of(table_.titles, suggests_round_trips))
@@ -110,9 +109,9 @@ class RegionReader {
         fabric_.placement.push_back(static_cast<int>(*region));
   }
 
-  // The key overrides a unit of the table only if that unit is in doubt.
+  // The key overrides a doubtful unit. A comment gives the unit only if nothing else does.
   void choose_unit(const std::optional<std::string>& key) {
-    const auto is_certain = [&] { return !unit_.empty() && note_on_unit(unit_).empty(); };
+    const auto is_certain = [&] { return !unit_.empty() && !base::read_unit(unit_).is_doubtful; };
     for (const std::string& title : table_.titles)
       if (const std::string unit = unit_of_title(title, column_); !unit.empty() && !is_certain())
         unit_ = unit;
@@ -120,15 +119,14 @@ class RegionReader {
       reject_matrix(
           fmt::format("the file's unit is {}, but {}_unit is {}", unit_, column_.name, *key),
           "expected the same unit");
-    if (!key) note(note_on_unit(unit_));
-    unit_ = key.value_or(usual_unit(unit_));
+    unit_ = key.value_or(unit_.empty() ? unit_of_title(table_.comment, column_) : unit_);
   }
 
   // Returns nullopt for an entry that wasn't measured.
   std::optional<double> entry(std::size_t from, std::size_t to) {
     const std::string& text = table_.entries[from][to];
     if (is_missing_entry(text) ||
-        (from == to && (lowercase_name(text) == "inf" || lowercase_name(text) == "x")))
+        (from == to && (base::lowercase(text) == "inf" || base::lowercase(text) == "x")))
       return std::nullopt;
     const std::optional<base::NumberAndUnit> number = base::split_number_and_unit(text);
     const bool is_plain = number && number->unit.empty();
@@ -137,13 +135,16 @@ class RegionReader {
       return std::nullopt;
     has_plain_numbers_ |= is_plain;
     if (is_plain && number->value == 0) return 0;
-    const std::optional<double> value = column_.value_of(text, unit_);
-    if (!is_plain) note(note_on_unit(unit_of_value(text)));
+    const std::optional<double> value = column_.value_of(text, unit_, &unit_note_);
     constexpr double kMaxNanoseconds = 3600e9;
     if (value && (!is_latency() || *value <= kMaxNanoseconds)) return value;
     std::string allowed(value ? "expected at most 1 h" : column_.allowed);
-    if (is_plain && unit_.empty())
-      allowed = fmt::format("expected a unit after each number, or the key {}_unit", column_.name);
+    if (is_plain && unit_.empty()) {
+      allowed = "expected a unit after each number";
+      for (const std::string& title : table_.titles)
+        if (!column_.heading(title).unread.empty()) allowed = column_.expected(title);
+      allowed += fmt::format(", or the key {}_unit", column_.name);
+    }
     if (number && number->unit.find_first_of(".,") == 0)
       allowed = base::TextTable::Ambiguity::kAllowed;
     reject_matrix(fmt::format("found \"{:.60}\" from {} to {}", text, table_.names.shown(from),
@@ -190,12 +191,12 @@ class RegionReader {
                   fmt::format("{}, or a placement without one of these regions", column_.allowed));
   }
 
-  const LinkColumn& column_;
+  const ColumnKind& column_;
   RegionFabric& fabric_;
   RegionNames& names_;
   RegionTable table_;
   std::vector<std::optional<std::size_t>> places_;  // index in table_ of each region of the fabric
-  std::string unit_;
+  std::string unit_, unit_note_;
   RegionValues values_;
   bool has_plain_numbers_ = false;
 };

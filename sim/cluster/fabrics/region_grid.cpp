@@ -6,7 +6,6 @@
 #include <span>
 
 #include "base/names.h"
-#include "sim/cluster/fabrics/link_units.h"
 #include "sim/cluster/fabrics/region_table.h"
 
 namespace consim::sim {
@@ -101,6 +100,15 @@ TextRow take_row_labels(std::vector<TextRow>& rows) {
   TextRow labels = first_fields(rows);
   for (TextRow& row : rows) row.erase(row.begin());
   return labels;
+}
+
+// Returns whether an index from pandas, or an empty column, precedes the labels of the rows.
+bool has_extra_index(const std::vector<TextRow>& rows) {
+  return rows.size() > 2 && rows[0].size() > 2 &&
+         (rows[0][0].empty() || rows[0][0] == "Unnamed: 0") &&
+         std::ranges::all_of(std::span(rows).subspan(1), [](const TextRow& row) {
+           return row.size() > 2 && !is_region_name(row[0]) && is_region_name(row[1]);
+         });
 }
 
 RegionNames distinct_names(const TextRow& labels, std::string_view kind) {
@@ -250,6 +258,7 @@ void place_by_name(std::vector<TextRow> rows, const TextRow& top, const TextRow&
 
 void read_region_grid(std::vector<TextRow> rows, RegionTable& table) {
   if (rows.size() > 2 * kMaxRegions) require_square(rows);
+  if (has_extra_index(rows)) take_row_labels(rows);
   if (!has_region_header(rows, table.notes)) return read_without_header(std::move(rows), table);
   TextRow top = std::move(rows.front());
   rows.erase(rows.begin());

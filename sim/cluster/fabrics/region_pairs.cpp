@@ -5,7 +5,6 @@
 #include <span>
 
 #include "base/joined.h"
-#include "sim/cluster/fabrics/link_units.h"
 #include "sim/cluster/fabrics/region_table.h"
 #include "topologies/files/table_layout.h"
 
@@ -14,25 +13,9 @@ namespace {
 
 using PairColumns = topologies::Columns;
 
-// Returns 4 if a header is the name of the quantity, 3 if it is another word for it, 2 if it
-// contains either, 1 if it has one of its units, and otherwise 0.
-int header_match(const std::string& header, const LinkColumn& column) {
-  const auto is = [&](std::string_view word) { return column.is_called(word, header); };
-  if (is(column.name)) return 4;
-  if (is(column.synonym) ||
-      (&column == &kLatencyColumn ? is("rtt") || is("ping") : is("throughput")))
-    return 3;
-  const std::string name = lowercase_name(header);
-  const auto has = [&](std::string_view word) { return name.find(word) != std::string::npos; };
-  if (has(column.name) || has(column.synonym) ||
-      (&column == &kLatencyColumn ? has("rtt") || name.starts_with("ping") : has("throughput")))
-    return 2;
-  return unit_of_title(header, column).empty() ? 0 : 1;
-}
-
 // Finds the two columns of regions by their headers, or else as the only ones with names.
 std::optional<PairColumns> pair_columns(const std::vector<TextRow>& rows,
-                                        const LinkColumn& column) {
+                                        const ColumnKind& column) {
   const TextRow& header = rows[0];
   const auto below = std::span(rows).subspan(1);
   if (header.size() < 3 || below.empty()) return std::nullopt;
@@ -59,42 +42,40 @@ std::optional<PairColumns> pair_columns(const std::vector<TextRow>& rows,
   if (texts.size() >= 2) return named;
   for (const TextRow& row : below)
     for (const std::size_t end : {named->from, named->to})
-      if (lowercase_name(row[0]) == lowercase_name(header[end])) return std::nullopt;
+      if (base::lowercase(row[0]) == base::lowercase(header[end])) return std::nullopt;
   const bool is_square = below.size() + (header[0].empty() ? 1 : 0) == header.size();
-  const std::string from = lowercase_name(header[named->from]);
+  const std::string from = base::lowercase(header[named->from]);
   const bool is_explicit =
       from == "source" || from == "src" || from == "from" ||
       std::ranges::any_of(header, [&](const std::string& name) {
-        return header_match(name, column) > (lowercase_name(name).ends_with("us") ? 1 : 0);
+        return header_match(name, column) > (base::lowercase(name).ends_with("us") ? 1 : 0);
       });
   return !is_square || is_explicit ? named : std::nullopt;
 }
 
 // Returns the column of the values, and notes those that aren't read.
 std::size_t pair_value_column(const TextRow& header, const PairColumns& ends,
-                              const LinkColumn& column, RegionTable& table) {
-  const LinkColumn& other = &column == &kLatencyColumn ? kBandwidthColumn : kLatencyColumn;
-  TextRow rest, best;
-  int best_match = 0;
-  for (std::size_t k = 0; k < header.size(); ++k) {
-    if (k == ends.from || k == ends.to || header[k].empty()) continue;
-    rest.push_back(header[k]);
-    const int match = header_match(header[k], column) - header_match(header[k], other);
-    if (match > best_match) best.clear();
-    if (match >= best_match) best.push_back(header[k]);
-    best_match = std::max(match, best_match);
-  }
-  if (best.size() != 1)
+                              const ColumnKind& column, RegionTable& table) {
+  const ColumnKind& other = &column == &kLatencyColumn ? kBandwidthColumn : kLatencyColumn;
+  TextRow rest;
+  for (std::size_t k = 0; k < header.size(); ++k)
+    if (k != ends.from && k != ends.to && !header[k].empty()) rest.push_back(header[k]);
+  const auto rank = [&](std::string_view name) {
+    return 1 + header_match(name, column) - header_match(name, other);
+  };
+  const std::optional<std::size_t> found = base::best_column(rest, rank, column.name, "");
+  if (!found)
     reject_matrix(
-        fmt::format("{} of the columns \"{}\" may hold the {}", best.empty() ? "none" : "each",
-                    base::joined(best.empty() ? header : best, "\", \""), column.name),
+        fmt::format("none of the columns \"{}\" may hold the {}", base::joined(header, "\", \""),
+                    column.name),
         fmt::format(R"(expected one column called "{}", which a unit may follow)", column.name));
-  std::erase(rest, best[0]);
+  const std::string best = rest[*found];
+  std::erase(rest, best);
   if (!rest.empty())
     table.notes.push_back(fmt::format(R"(the {} is read from "{}", and not from "{}")", column.name,
-                                      best[0], base::joined(rest, "\", \"")));
-  table.titles.insert(table.titles.begin(), best[0]);
-  return static_cast<std::size_t>(std::ranges::find(header, best[0]) - header.begin());
+                                      best, base::joined(rest, "\", \"")));
+  table.titles.insert(table.titles.begin(), best);
+  return static_cast<std::size_t>(std::ranges::find(header, best) - header.begin());
 }
 
 // Orders the regions as they first appear among the sources and then among the targets, or
@@ -131,7 +112,7 @@ void note_region_order(std::span<const TextRow> pairs, const PairColumns& ends,
 
 }  // namespace
 
-bool read_region_pairs(const std::vector<TextRow>& rows, const LinkColumn& column,
+bool read_region_pairs(const std::vector<TextRow>& rows, const ColumnKind& column,
                        RegionTable& table) {
   const std::optional<PairColumns> ends = pair_columns(rows, column);
   if (!ends) return false;
@@ -149,6 +130,8 @@ bool read_region_pairs(const std::vector<TextRow>& rows, const LinkColumn& colum
       reject_matrix(
           fmt::format("found {} fields in \"{:.60}\"", pair.size(), base::joined(pair, ",")),
           fmt::format("expected {}; quote values with a decimal comma", first.size()));
+    else if (pair[ends->from].empty() || pair[ends->to].empty())
+      reject_matrix(fmt::format("a region is missing in \"{:.60}\"", base::joined(pair, ",")), "");
   table.names = names_of_pairs(pairs, *ends);
   note_region_order(pairs, *ends, table);
   table.entries.assign(table.names.size(), TextRow(table.names.size()));

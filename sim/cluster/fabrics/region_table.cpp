@@ -9,7 +9,6 @@
 #include "base/joined.h"
 #include "base/names.h"
 #include "base/text_table.h"
-#include "sim/cluster/fabrics/link_units.h"
 #include "topologies/files/table_layout.h"
 
 namespace consim::sim {
@@ -80,14 +79,51 @@ std::size_t count_region_titles(base::TextTable lines) {
   return titles;
 }
 
+// Returns whether a comment is the header of the rows below it, as numpy.savetxt writes it. A
+// matrix needs no header, so the comment must fit its shape.
+bool is_region_header(const base::TextTable& comment, const std::vector<TextRow>& rows,
+                      const ColumnKind& column) {
+  const auto names = comment.row();
+  const TextRow& first = rows[0];
+  const bool has_values = std::ranges::any_of(
+      first, [](const std::string& text) { return !text.empty() && !is_region_name(text); });
+  if (!has_values || names.size() < 2) return false;
+  if (const auto ends = topologies::named_columns(names, ""); ends && names.size() == first.size())
+    return comment.separator() != ' ' || first.size() == 3 || is_region_name(first[ends->to]);
+  if (names.size() != rows.size() && names.size() != first.size()) return false;
+  if (first.size() == rows.size() + 1)
+    return std::ranges::any_of(rows,
+                               [&](const TextRow& row) { return row[0] == names.back().text; });
+  return first.size() == rows.size() && !first[0].empty() &&
+         std::ranges::none_of(first, is_region_name) &&
+         std::ranges::all_of(filled_fields(comment), is_region_name) &&
+         header_match(comment.whole_row().text, column) == 0;
+}
+
+bool is_quantity(const base::Heading& heading, const ColumnKind& column) {
+  const auto is = [&](std::string_view word) { return heading.match(word) == 2; };
+  return is(column.name) || is(column.synonym) ||
+         (&column == &kLatencyColumn ? is("rtt") || is("ping") : is("throughput"));
+}
+
 // Returns the rows below the titles.
-std::vector<TextRow> read_region_rows(base::TextTable& lines, RegionTable& table) {
+std::vector<TextRow> read_region_rows(base::TextTable& lines, const ColumnKind& column,
+                                      RegionTable& table) {
+  lines.keep_units(0);
   for (std::size_t titles = count_region_titles(lines); titles > 0 && lines.next(); --titles) {
     const TextRow row = filled_fields(lines);
     table.titles.push_back(base::joined(row, " "));
     if (row.size() > 1 && table.notes.empty())
       table.notes.push_back(fmt::format("\"{:.60}\" is read as a title", table.titles.back()));
   }
+  std::optional<base::TextTable> comment;
+  base::TextTable first = lines;
+  while (first.next(true) && first.is_comment()) comment = first;
+  // In a list of pairs, "us" may be a region even after a number.
+  const auto ends = topologies::named_columns(first.row(), "");
+  const std::size_t names = ends ? std::max(ends->from, ends->to) + 1 : 0;
+  first.keep_units(names);
+  lines.keep_units(names);
   std::vector<TextRow> rows;
   for (std::size_t fields = 0; lines.next();) {
     fields += lines.row().size();
@@ -98,14 +134,12 @@ std::vector<TextRow> read_region_rows(base::TextTable& lines, RegionTable& table
     for (const auto& field : lines.row()) row.emplace_back(field.text);
   }
   if (rows.empty()) require_square(rows);
-  // Spaces also split a header such as "latency (ms)".
-  TextRow& first = rows[0];
-  const auto unit = std::ranges::find_if(first, [](const std::string& field) {
-    return field.starts_with('(') || field.starts_with('[');
-  });
-  if (lines.separator() == ' ' && unit != first.begin() && unit != first.end()) {
-    *(unit - 1) += ' ' + *unit;
-    first.erase(unit);
+  if (ends && first.lacks_index()) rows[0].emplace(rows[0].begin());
+  if (comment && is_region_header(*comment, rows, column)) {
+    TextRow& header = *rows.emplace(rows.begin());
+    for (const auto& field : comment->row()) header.emplace_back(field.text);
+  } else if (comment) {
+    table.comment = comment->whole_row().text;
   }
   return rows;
 }
@@ -114,11 +148,12 @@ std::vector<TextRow> read_region_rows(base::TextTable& lines, RegionTable& table
 
 std::size_t RegionNames::add(const std::string& name) {
   if (name.empty())
-    reject_matrix("found a region without a name", "expected names for all regions or for none");
+    reject_matrix(fmt::format("found no name for region {}", names_.size()),
+                  "expected names for all regions or for none");
   const auto [place, is_new] = indices_.try_emplace(region_key(name), names_.size());
   if (is_new) names_.push_back(name);
   if (const std::string& first = names_[place->second];
-      name != first && lowercase_name(name) != lowercase_name(first) && !plain_entry(name))
+      name != first && base::lowercase(name) != base::lowercase(first) && !plain_entry(name))
     respelled_ = fmt::format(R"("{:.60}" and "{:.60}" are read as the same region)", first, name);
   if (names_.size() > kMaxRegions)
     reject_matrix("found too many regions", fmt::format("expected 1 to {}", kMaxRegions));
@@ -144,10 +179,27 @@ void reject_matrix(std::string what, std::string allowed) {
   throw base::InputError(base::Problem{.what = std::move(what), .allowed = std::move(allowed)});
 }
 
+std::string unit_of_title(std::string_view text, const ColumnKind& column) {
+  const base::Heading heading = column.heading(text);
+  return heading.is_marked || is_quantity(heading, column) ? heading.unit : "";
+}
+
+// The ranks below its name are another word for it, a text that contains one, and a unit of it.
+int header_match(std::string_view header, const ColumnKind& column) {
+  const base::Heading heading = column.heading(header);
+  if (is_quantity(heading, column)) return heading.match(column.name) == 2 ? 4 : 3;
+  const std::string name = base::lowercase(header);
+  const auto has = [&](std::string_view word) { return name.find(word) != std::string::npos; };
+  if (has(column.name) || has(column.synonym) ||
+      (&column == &kLatencyColumn ? has("rtt") || name.starts_with("ping") : has("throughput")))
+    return 2;
+  return unit_of_title(header, column).empty() ? 0 : 1;
+}
+
 bool is_missing_entry(const std::string& text) {
   constexpr std::string_view kWords[] = {"",    "-",    "--",   "---",  "–",   "—",    "?",   "na",
                                          "n/a", "n.a.", "#n/a", "<na>", "nan", "null", "none"};
-  return text.size() <= 4 && std::ranges::count(kWords, lowercase_name(text)) > 0;
+  return text.size() <= 4 && std::ranges::count(kWords, base::lowercase(text)) > 0;
 }
 
 std::optional<double> plain_entry(const std::string& text) {
@@ -156,12 +208,12 @@ std::optional<double> plain_entry(const std::string& text) {
 }
 
 bool is_region_name(const std::string& text) {
-  if (is_missing_entry(text) || plain_entry(text) || lowercase_name(text) == "inf") return false;
+  if (is_missing_entry(text) || plain_entry(text) || base::lowercase(text) == "inf") return false;
   const std::string field = '"' + text + '"';
   const std::string value = base::TextTable(field).with_point(text);
   const std::string size = value.substr(value.starts_with('-') ? 1 : 0);
   return !plain_entry(value) && !kLatencyColumn.value_of(size, "") &&
-         !(unit_of_value(size) != size && kBandwidthColumn.value_of('1' + size, ""));
+         !(size.find_first_of("0123456789+-.,") == 0 && kBandwidthColumn.value_of('1' + size, ""));
 }
 
 void require_square(const std::vector<TextRow>& rows) {
@@ -186,7 +238,7 @@ bool has_region_labels(const std::vector<TextRow>& rows) {
          });
 }
 
-RegionTable read_region_table(const RegionMatrix& matrix, const LinkColumn& column) {
+RegionTable read_region_table(const RegionMatrix& matrix, const ColumnKind& column) {
   RegionTable table;
   if (matrix.path.empty() && !has_region_labels(matrix.rows)) {
     require_square(matrix.rows);
@@ -196,15 +248,13 @@ RegionTable read_region_table(const RegionMatrix& matrix, const LinkColumn& colu
   const std::string text =
       matrix.path.empty() ? quoted_rows(matrix.rows)
                           : without_markdown(base::read_table_file(matrix.path, kMaxMatrixBytes));
-  base::TextTable lines(text);
-  const base::TextTable::Ambiguity& ambiguity = lines.ambiguity();
-  if (ambiguity.is_error) reject_matrix(ambiguity.text, ambiguity.kAllowed);
-  std::vector<TextRow> rows = read_region_rows(lines, table);
+  base::TextTable lines(text, matrix.path);
+  std::vector<TextRow> rows = read_region_rows(lines, column, table);
   if (!read_region_pairs(rows, column, table)) read_region_grid(std::move(rows), table);
   for (const std::string& note : table.names.notes()) table.notes.push_back(note);
   for (TextRow& row : table.entries)
     for (std::string& entry : row) entry = lines.with_point(entry);
-  if (!ambiguity.text.empty()) table.notes.push_back(ambiguity.text);
+  if (!lines.ambiguity().text.empty()) table.notes.push_back(lines.ambiguity().text);
   return table;
 }
 

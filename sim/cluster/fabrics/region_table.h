@@ -20,10 +20,14 @@
 #include <unordered_map>
 #include <vector>
 
-#include "sim/cluster/fabrics/fabric_file.h"
+#include "base/table.h"
 #include "sim/cluster/fabrics/region_fabric.h"
 
 namespace consim::sim {
+
+using base::ColumnKind;
+using base::kBandwidthColumn;
+using base::kLatencyColumn;
 
 inline constexpr std::size_t kMaxRegions = 1024;
 
@@ -47,7 +51,7 @@ class RegionNames {
 
  private:
   TextRow names_;
-  std::unordered_map<std::u32string, std::size_t> indices_;
+  std::unordered_map<std::string, std::size_t> indices_;
   std::string respelled_;
 };
 
@@ -55,19 +59,25 @@ struct RegionTable {
   std::vector<TextRow> entries;  ///< square, with decimal points; "" where the table has none
   RegionNames names;             ///< empty if the regions are only numbered
   TextRow titles;                ///< texts that may give the unit, the most specific first
+  std::string comment;           ///< the one above the rows, which may give the unit too
   TextRow notes;
 };
 
-RegionTable read_region_table(const RegionMatrix& matrix, const LinkColumn& column);
+RegionTable read_region_table(const RegionMatrix& matrix, const ColumnKind& column);
 
 /// Returns whether a list of rows is laid out like a file with a header.
 bool has_region_labels(const std::vector<TextRow>& rows);
 
 /// Reads rows with one pair of regions each. Returns false if they have another layout.
-bool read_region_pairs(const std::vector<TextRow>& rows, const LinkColumn& column,
+bool read_region_pairs(const std::vector<TextRow>& rows, const ColumnKind& column,
                        RegionTable& table);
 /// Reads the rows of a matrix, with or without labels. Requires at least one row.
 void read_region_grid(std::vector<TextRow> rows, RegionTable& table);
+
+/// Returns the unit of a title, or "". Any last word won't do: "between eu and us" has no unit.
+std::string unit_of_title(std::string_view text, const ColumnKind& column);
+/// Rates a header from 0, if nothing suggests the quantity, to 4, if it is its name.
+int header_match(std::string_view header, const ColumnKind& column);
 
 /// Returns whether a field is empty or a placeholder such as "N/A".
 bool is_missing_entry(const std::string& text);
