@@ -199,9 +199,9 @@ Explanation explain(const results::ResultFile& file) {
                            [](const auto& one) { return one.second; });
   note_ties(file, found);
   note_overload(found);
-  if (const std::string outcome = outcome_of(file.summary); !outcome.empty())
-    found.notes.push_back(
-        fmt::format("the run's status is {}; this covers its time until then", outcome));
+  if (!file.summary.is_complete())
+    found.notes.push_back(fmt::format("the run's status is {}; this covers its time until then",
+                                      status_text(file.summary)));
   return found;
 }
 

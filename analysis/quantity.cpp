@@ -6,6 +6,7 @@
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <map>
 #include <numeric>
 #include <utility>
 
@@ -468,8 +469,7 @@ Course course_of(const ResultFile& file, const Quantity& quantity) {
 }
 
 std::string outcome_of(const results::ResultSummary& summary) {
-  if (summary.status == results::Status::kComplete) return "";
-  return summary.killed() ? "killed" : std::string(results::to_string(summary.status));
+  return summary.is_complete() ? "" : status_text(summary);
 }
 
 std::optional<double> quantity_of(const ResultFile& file, const Quantity& quantity) {
@@ -525,21 +525,29 @@ std::string label(const Quantity& quantity, bool with_group) {
 
 }  // namespace
 
+// Columns of the same name declare the same in all tables.
+results::Measure measure_of(const Quantity& quantity) {
+  static const auto kDeclared = [] {
+    std::map<std::string_view, results::Measure> all = {{kTimeWithAverage, results::kSeconds},
+                                                        {"simulated_seconds", results::kSeconds},
+                                                        {"host_seconds", results::kSeconds}};
+    for_each_table(ResultFile{}, [&](const auto& table, const auto&) {
+      for (const auto& column : table.columns) all.emplace(column.name, column.measure);
+    });
+    return all;
+  }();
+  const auto found = kDeclared.find(quantity.column);
+  results::Measure measure = found == kDeclared.end() ? results::Measure{} : found->second;
+  if (const auto* goal = quantity.within ? std::get_if<Goal>(&*quantity.within) : nullptr)
+    measure.samples = std::max(measure.samples, measure_of({.column = goal->column}).samples);
+  return measure;
+}
+
 bool is_fraction(const Quantity& quantity) {
-  return quantity.column.find("accuracy") != std::string::npos ||
-         quantity.column == "generalization_gap";
+  return measure_of(quantity).score == results::Score::kFraction;
 }
-
-bool is_bytes(const Quantity& quantity) { return quantity.column.starts_with("bytes_"); }
-
-Better better(const Quantity& quantity) {
-  const auto has = [&](const char* part) {
-    return quantity.column.find(part) != std::string::npos;
-  };
-  if (has("accuracy") || has("bleu")) return Better::kMore;
-  const bool costs = has("loss") || has("perplexity") || has("seconds") || has("simulated_time");
-  return costs || is_bytes(quantity) ? Better::kLess : Better::kNeither;
-}
+bool is_bytes(const Quantity& quantity) { return measure_of(quantity).units == "B"; }
+Better better(const Quantity& quantity) { return measure_of(quantity).better; }
 
 std::string label_of(const Quantity& quantity) { return label(quantity, false); }
 

@@ -133,8 +133,10 @@ inline bool is_of_topology(const Quantity& quantity) {
          quantity.column.starts_with(kTopologyPrefix);
 }
 
-/// Whether higher or lower values are better. kNeither applies to distances and norms.
-enum class Better : std::uint8_t { kNeither, kMore, kLess };
+/// Returns what the quantity's column declares, with the samples of any goal. Custom values
+/// declare nothing.
+results::Measure measure_of(const Quantity& quantity);
+using results::Better;
 Better better(const Quantity& quantity);
 
 /// Returns a display label, such as "test accuracy [%]" or "largest consensus distance".
@@ -145,7 +147,7 @@ std::vector<std::string> labels_of(const std::vector<Quantity>& quantities);
 /// Candidates for a run's main metric, in order of preference.
 inline constexpr std::array kScores = {"test_accuracy", "test_bleu", "test_loss", "train_loss"};
 
-/// Returns the status of an incomplete run, such as "diverged" or "killed"; "" if it is complete.
+/// Returns the label under which a table counts an incomplete run; "" if it is complete.
 std::string outcome_of(const results::ResultSummary& summary);
 
 /// Returns the value, or nothing if no selected row has one. O(rows · values per row).

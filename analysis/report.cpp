@@ -107,7 +107,7 @@ bool varies(const Json& data, const std::string& column) {
 Json spread_at_end(const ReportSeries& series, const Quantity& value) {
   std::vector<double> values;
   for (const results::ResultFile* seed : series.seeds)
-    if (const auto one = quantity_of(*seed, value); one && outcome_of(seed->summary).empty())
+    if (const auto one = quantity_of(*seed, value); one && seed->summary.is_complete())
       values.push_back(shown_factor(value) * *one);
   if (values.empty()) return nullptr;
   const auto [low, high] = std::ranges::minmax(values);
@@ -289,7 +289,7 @@ Json data_of(const Report& report) {
     data["score"] = {{"name", score->column},
                      {"title", title_of(*score)},
                      {"percent", is_fraction(*score)},
-                     {"rises", !score->column.ends_with("loss")}};
+                     {"rises", better(*score) == Better::kMore}};
   columns.push_back({"simulated seconds", {.column = "simulated_seconds"}});
   columns.push_back({"bytes sent", {.group = "steps", .column = "bytes_sent"}});
   data["graph_axes"] = data["studies"] = Json::array();

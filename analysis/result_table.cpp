@@ -111,7 +111,7 @@ std::vector<SeedRows> points_of(const std::vector<RunRows>& runs,
       const auto next = runs[i].upper_bound(place);
       const auto* last = next == runs[i].begin() ? nullptr : &*std::prev(next);
       const bool has_ended = last == nullptr || last->first != place;
-      if (has_ended && next == runs[i].end() && !outcome_of(seeds[i].back()->summary).empty())
+      if (has_ended && next == runs[i].end() && !seeds[i].back()->summary.is_complete())
         last = nullptr;
       if (has_ended) caveats.insert(last == nullptr ? kDroppedSeeds : kHeldSeeds);
       point.push_back(last == nullptr ? nullptr : &last->second);

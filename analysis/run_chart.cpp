@@ -77,10 +77,8 @@ std::vector<std::string> titles_of(std::vector<Quantity> values) {
       add_title(*goal, false);
   }
   std::vector<std::string> titles = labels_of(values);
-  for (std::size_t i = 0; i < values.size(); ++i) {
+  for (std::size_t i = 0; i < values.size(); ++i)
     if (values[i].column.ends_with("_seconds")) titles[i] += " [s]";
-    if (values[i].column == "peak_memory") titles[i] += " [B]";
-  }
   return titles;
 }
 
@@ -162,7 +160,7 @@ class Builder {
   Curve by_key(const Seeds& seeds, const Quantity& value) {
     std::map<double, std::vector<double>> values;
     for (const ChartRun* seed : seeds) {
-      if (!outcome_of(seed->file->summary).empty()) continue;
+      if (!seed->file->summary.is_complete()) continue;
       const auto name = std::ranges::find(x_.names, seed->key) - x_.names.begin();
       const double x = x_.names.empty() ? *number(seed->key) : static_cast<double>(name);
       if (const auto y = quantity_of(*seed->file, value))
@@ -183,7 +181,7 @@ class Builder {
     };
     std::vector<Values> points;
     for (const ChartRun* seed : seeds) {
-      if (!outcome_of(seed->file->summary).empty()) continue;
+      if (!seed->file->summary.is_complete()) continue;
       const auto x = quantity_of(*seed->file, against), y = quantity_of(*seed->file, value);
       without += x && y ? 0 : 1;
       if (!x || !y) continue;

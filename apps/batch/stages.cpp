@@ -13,13 +13,11 @@ void show_note(const Stage& stage, const base::Note& note, NotePrinter& notes) {
 
 }  // namespace
 
-run::TunedBatch plan_stage(const Stage& stage, const JobOptions& work, NotePrinter& notes) try {
+run::TunedBatch plan_stage(const Stage& stage, const JobOptions& work, NotePrinter& notes) {
   run::BatchRequest request{.sweep = stage.sweep};
   request.existing = work.existing();
   request.note = [&](const base::Note& note) { show_note(stage, note, notes); };
   return plan_tuned(run::load_points(stage.sweep), std::move(request));
-} catch (const base::InputError& error) {
-  throw stage.located(error);
 }
 
 int execute_stage(const Stage& stage, const JobOptions& work, NotePrinter& notes) {
@@ -46,8 +44,9 @@ void add_criterion_options(CLI::App& app, run::CriterionOptions& options) {
   app.add_option("--metric", options.metric,
                  "metric to compare, as in `consim table` (default: the test metric, or else the "
                  "loss)");
-  app.add_option("--goal", options.goal,
-                 "whether the highest or the lowest metric is best (default: as its name implies)")
+  app.add_option(
+         "--goal", options.goal,
+         "whether the highest or the lowest metric is best (default: known for built-in scores)")
       ->check(CLI::IsMember({"highest", "lowest"}));
   app.add_option("--tolerance", options.tolerance,
                  "largest harmless loss: a number in the metric's units, or a percentage, "

@@ -1,6 +1,6 @@
 // Executes a sweep that a study or a comparison has generated, as one stage of its work.
 //
-//   const int code = execute_stage({study.sweep(), located, is_noise}, {.jobs = 2}, notes);
+//   const int code = execute_stage({study.sweep(), is_noise}, {.jobs = 2}, notes);
 #pragma once
 
 #include <functional>
@@ -14,8 +14,6 @@ namespace consim::apps {
 
 struct Stage {
   const scenarios::SweepRequest& sweep;
-  /// Attributes the problems of the generated texts to the user's scenario.
-  std::function<base::InputError(const base::InputError&)> located;
   std::function<bool(const base::Note& note)> is_noise;
   bool is_quiet = false;                      ///< neither complete runs nor their notes get a line
   std::function<void()> before_runs = [] {};  ///< is called once the sweep fits its folder

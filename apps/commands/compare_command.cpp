@@ -79,11 +79,8 @@ int run_comparison(const CompareOptions& options) try {
   NotePrinter notes;
   const run::ComparisonReport report =
       compare_methods(design, options.folder, [&](const run::TrialSweep& next) {
-        const auto locate = [&](const base::InputError& error) {
-          return located(error, design, next.method);
-        };
-        const int code = execute_stage(
-            {next.sweep, locate, run::is_noise_of_trials, next.is_timing}, options.work, notes);
+        const int code = execute_stage({next.sweep, run::is_noise_of_trials, next.is_timing},
+                                       options.work, notes);
         if (code > kEndedEarly) throw StageInterrupted{code};
       });
   if (own_rank().number != 0) return kDone;

@@ -23,6 +23,7 @@
 #include "base/stop_request.h"
 #include "run/batch/halving.h"
 #include "run/batch/plan.h"
+#include "run/batch/tuning.h"
 #include "run/forecast.h"
 #include "run/notes/note_sink.h"
 #include "scenarios/loading/load.h"
@@ -103,7 +104,9 @@ std::vector<Kind> kinds_of(const EstimateOptions& options) {
     }
     const scenarios::SweepRequest request{
         .file = file, .directory = here, .overrides = options.overrides, .only = options.only};
-    add_trials(scenarios::load_trials(request), kinds);
+    const scenarios::Trials trials = scenarios::load_trials(request);
+    run::require_number(trials);
+    add_trials(trials, kinds);
     std::vector<std::string> notes;
     run::Batch batch = run::plan_batch(scenarios::load_sweep(request, &notes), {.replace = true});
     check_points(batch);  // report errors before measuring anything

@@ -85,7 +85,7 @@ std::string notes_text(const ResultFile& file) {
 std::string summary_text(const ResultFile& file, const Scenario& scenario) {
   run::RunSummary summary = run::summary_of(file, scenario, steps_planned(file, scenario));
   summary.nothing_to_do = false;  // `info` doesn't run anything
-  summary.killed = analysis::outcome_of(file.summary) == "killed";
+  summary.killed = file.summary.killed() && !file.summary.is_complete();
   const std::string others = base::printable(file.summary.attributes.continued_by);
   return fmt::format("run                {}\n", run_headline(file, scenario)) + describe(summary) +
          metric_lines(file) +

@@ -116,9 +116,8 @@ int run_study(const StudyCommandOptions& options) {
   NotePrinter notes;
   if (leads)
     for (const std::string& note : study.design().notes) notes.of_plan(note);
-  const Stage stage{study.sweep(), [&](const auto& error) { return study.located(error); },
-                    [&](const auto& note) { return study.has_caused(note); }, /*is_quiet=*/false,
-                    [&] { study.write_sweep(); }};
+  const Stage stage{study.sweep(), [&](const auto& note) { return study.has_caused(note); },
+                    /*is_quiet=*/false, [&] { study.write_sweep(); }};
   if (options.dry_run)
     return print_dry_run(study, plan_stage(stage, options.work, notes).batch, options);
   note_idle_machines("study");

@@ -102,9 +102,8 @@ std::vector<Part> progress_parts(const RunSnapshot& snapshot) {
              {fmt::format("{:3.0f} %", 100 * snapshot.fraction()), 0}};
   else
     parts = {{fmt::format("step {}", snapshot.summary().totals.steps_done), 0}};
-  const std::string outcome = analysis::outcome_of(snapshot.summary());
   if (!snapshot.is_running())
-    parts.push_back({"  " + (outcome.empty() ? "complete" : outcome), 1});
+    parts.push_back({"  " + status_text(snapshot.summary()), 1});
   else if (const auto left = snapshot.seconds_left())
     parts.push_back({"  " + clock_text(*left) + " left", 1});
   return parts;
@@ -239,10 +238,8 @@ class Watch {
 
   std::string total() const {
     std::map<std::string, int> counts;
-    for (const auto& [path, run] : runs_) {
-      const std::string outcome = analysis::outcome_of(run.summary());
-      ++counts[run.is_running() ? "running" : outcome.empty() ? "complete" : outcome];
-    }
+    for (const auto& [path, run] : runs_)
+      ++counts[run.is_running() ? "running" : status_text(run.summary())];
     if (waiting_ > 0) counts["not started"] = waiting_;
     if (!unreadable_.empty()) counts["unreadable"] = static_cast<int>(unreadable_.size());
     int all = 0;

@@ -241,6 +241,8 @@ Value convert(const toml::node& node) {
   return value;
 }
 
+}  // namespace
+
 void set_places(Value& value, const Place& place) {
   value.place = place;
   if (Table* table = value.get<Table>())
@@ -251,8 +253,6 @@ void set_places(Value& value, const Place& place) {
   if (Array* array = value.get<Array>())
     for (Value& element : *array) set_places(element, place);
 }
-
-}  // namespace
 
 Value parse_document(std::string_view text, const std::string& file) {
   Place place;

@@ -17,12 +17,24 @@
 namespace consim::description {
 
 /// A source location. Source 0 is the file, source i the i-th override. Lines and columns start
-/// at 1.
+/// at 1, and are 0 in a document that has no text.
 struct Place {
   int source = 0;
   int line = 1;
   int column = 1;
   auto operator<=>(const Place&) const = default;
+};
+
+/// The place of the values that a program has built.
+inline constexpr Place kNoText{0, 0, 0};
+
+/// What a key of the cluster changes. A table's declaration covers all its keys. Where there is
+/// none, kTrainingAndTime applies, so a comparison never reuses a training that the key may change.
+enum class Affects : std::uint8_t {
+  kTrainingAndTime,  ///< the training may then depend on the whole cluster, as with outages
+  kTraining,         ///< in the same way on any cluster
+  kTime,             ///< a synchronous training stays the same
+  kRandomTime,       ///< like kTime, and the time may depend on the seed
 };
 
 struct Value;
@@ -70,7 +82,17 @@ struct Entry {
   Place place;              ///< location of the key
   bool incidental = false;  ///< ignored when scenarios are compared
   std::string alias = {};   ///< alternative name, which find_value also accepts
+  Affects affects = Affects::kTrainingAndTime;
 };
+
+/// A document with the names by which messages refer to its sources, such as that of its file.
+struct Document {
+  Value root;
+  std::vector<std::string> sources;  ///< by Place::source
+};
+
+/// Gives a value, and all keys and values inside it, this place.
+void set_places(Value& value, const Place& place);
 
 /// Formats a value for an error message: `"ring"`, `0.5`, `a list of 3`.
 std::string found_text(const Value& value);

@@ -167,6 +167,7 @@ void FieldList::write(const void* whole, Table& table) const {
     table.set(field.key.name, field.write(whole));
     table.entries.back().incidental = field.key.incidental;
     table.entries.back().alias = field.key.alias;
+    table.entries.back().affects = field.key.affects;
   }
 }
 

@@ -32,6 +32,7 @@ struct Key {
   std::string alias = {};         ///< alternative name
   std::string default_text = {};  ///< documents a default other than the member's value
   bool incidental = false;        ///< ignored when scenarios are compared
+  Affects affects = Affects::kTrainingAndTime;  ///< matters for the keys of the cluster
 };
 
 /// Returns whether `name` is the key's name or its alias.

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Union
 
 from consim import _engine
 from consim._output import _notes, metric_names, step_values
+from consim._output.status import Status
 from consim._torch import loading, signals
 from consim.context import keyword
 
@@ -183,8 +184,7 @@ class EarlyStopping(Callback):
 
     def __init__(self, metric: str, patience: int = 3, mode: str | None = None, min_delta: float = 0.0) -> None:
         if mode is None and metric in _engine.columns["evaluations"]:
-            mode = "min" if metric.endswith(("loss", "perplexity")) else None
-            mode = "max" if "accuracy" in metric or "bleu" in metric else mode
+            mode = _engine.mode_of(metric) or None
         if mode not in ("min", "max"):
             raise _engine.InputError(f'EarlyStopping: mode is {mode!r}; expected "min" or "max" for {metric!r}')
         if not (patience >= 1 and min_delta >= 0):
@@ -212,11 +212,7 @@ class EarlyStopping(Callback):
         improves = value < self._best - self.min_delta
         self._best, self._waited = (value, 0) if improves else (self._best, self._waited + 1)
         if self._waited >= self.patience and self._best == math.inf:
-            advice = (
-                'set run.evaluate_local_models = "always"'
-                if self.metric.startswith("local_")
-                else "choose another metric"
-            )
+            advice = 'choose another metric; those of the local models need run.evaluate_local_models = "always"'
             raise _engine.InputError(f"EarlyStopping: {self.metric} is NaN in all evaluations; {advice}")
         return self._waited >= self.patience
 
@@ -270,7 +266,7 @@ class Dispatcher:
         ]
         self.wants_model = any("model" in names for names in self._options)
         self.wants_nodes = any("nodes" in names for names in self._options)
-        self.status, self._has_started, self._reason = "failed", False, ""
+        self.status, self._has_started, self._reason = Status.FAILED.value, False, ""
         self.stop_step = math.inf  # the step in which a callback has asked to stop
 
     def __enter__(self) -> None:
@@ -278,7 +274,7 @@ class Dispatcher:
 
     def __exit__(self, kind: Any, *error: object) -> None:
         is_interrupted = kind is KeyboardInterrupt or (kind is not None and _engine.signal_is_pending())
-        self._end("interrupted" if is_interrupted else self.status)
+        self._end(Status.INTERRUPTED.value if is_interrupted else self.status)
 
     def on_start(self, evaluations: list[Row]) -> None:
         self._has_started, self._reason = True, ""

@@ -7,18 +7,14 @@ print(answer)
 from __future__ import annotations
 
 import functools
-import inspect
 import json
 import os
 import pathlib
-import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs, studies, sweeps
-from consim._output import metric_names
 from consim._resume import rule_state
-from consim._torch import signals
 from consim.context import Params, keyword
 from consim.plots import Figure
 
@@ -131,13 +127,7 @@ def compare(
         >>> sorted(answer.table.index)
         ['ddp', 'gossip']
     """
-    for name, cause in _NOT_FOR_COMPARISONS.items():
-        if arguments.get(name) is not None:
-            raise _engine.InputError(f"{name}: {cause}")
-    bound = inspect.signature(sweeps.sweep).bind(scenario, output_dir=output_dir, **arguments)
-    bound.apply_defaults()
-    given = dict(bound.arguments)
-    names = list(given["metrics"].keys()) if hasattr(given["metrics"], "keys") else []
+    given = studies.sweep_arguments(scenario, output_dir, arguments, _NOT_FOR_COMPARISONS)
     options = _engine.ComparisonOptions()
     studies.set_options(
         options,
@@ -147,7 +137,7 @@ def compare(
         ("lengths", studies.listed(lengths), "a list of numbers, such as [0.5, 1, 2]"),
         ("rates", studies.listed(rates), "a list of numbers, such as [0.1, 0.2, 0.4]"),
         ("seeds", seeds, "the number of seeds"),
-        ("metric", metric_names.as_quantity(metric, names) if isinstance(metric, str) else metric or "", "a name"),
+        ("metric", sweeps.as_quantity(metric or "", given["metrics"]), "a name"),
         ("goal", goal or "", '"highest" or "lowest"'),
         ("tolerance", str(tolerance), "a number"),
         ("complete", complete, "True or False"),
@@ -157,9 +147,10 @@ def compare(
     for code in ({}, *codes.values()):
         _require_adjustable({**given, **code}, options)
     folder = pathlib.Path(output_dir).absolute()
-    code_of = functools.partial(_code_of, given, codes, baseline, defaults)
+    code_of = functools.partial(_code_of, given, codes, defaults)
     execute = functools.partial(_execute, given, codes, sweeps.Warner(_engine.is_noise_of_trials))
-    text, found = _engine.compare(_methods(given, tables, codes), options, str(folder), code_of, execute)
+    methods = _methods(given, tables, codes, str(folder))
+    text, found = _engine.compare(methods, options, studies.loader_batch_size(given), code_of, execute)
     return Comparison(text, json.loads(found), folder)
 
 
@@ -175,23 +166,18 @@ def _require_adjustable(code: Mapping[str, Any], options: _engine.ComparisonOpti
         )
 
 
-def _methods(given: Mapping[str, Any], tables: Any, codes: Mapping[str, Mapping[str, Any]]) -> _engine.GivenMethods:
-    scenario = given["scenario"]
-    source = sweeps._source(scenario, {} if isinstance(scenario, Mapping) else None, None, tables)
+def _methods(given: Mapping[str, Any], tables: Any, codes: Mapping[str, Any], folder: str) -> _engine.SweepRequest:
+    source = sweeps._source(given["scenario"], None, None, tables)
     keys = sweeps._changes(given["set"] or {}, given["model"]), runs.settings(None, given["params"])
-    ruled = [name for name, code in codes.items() if code.get("rule") is not None]
-    try:
-        texts = source["file"], source["text"], source["base_text"]
-        return _engine.given_methods(texts, *keys, given["model"] is not None, ruled, studies.loader_batch_size(given))
-    except _engine.InputError as error:
-        raise _engine.InputError(sweeps._in_terms_of_arguments(str(error), source)) from None
+    rules = {name: (0, code.get("rule") is not None) for name, code in {"": {}, **codes}.items()}
+    return source.completed(folder, *keys, given["model"] is not None, rules)
 
 
 def _code_of(
-    given: Mapping[str, Any], codes: Mapping[str, Any], baseline: str, defaults: bool, arm: str, params: dict[str, Any]
+    given: Mapping[str, Any], codes: Mapping[str, Any], defaults: bool, arm: str, baseline: str, params: dict[str, Any]
 ) -> tuple[Any, bool, bool]:
     """Returns the instances of an arm's rule or None, and whether its optimizer and its loss aren't the others'."""
-    code, usual = ({**given, **codes.get(name.partition(",")[0], {})} for name in (arm, baseline))
+    code, usual = ({**given, **codes.get(name, {})} for name in (arm, baseline))
     rule = runs.instance_of(code["rule"], Params(params))
     others = [usual, given] if defaults else [usual]
     has_own_loss = any(code[name] is not other[name] for other in others for name in ("loss", "step"))
@@ -200,16 +186,9 @@ def _code_of(
 
 def _execute(given: Mapping[str, Any], codes: Mapping[str, Any], warn: sweeps.Warner, method: str, *sweep: Any) -> None:
     """Executes a sweep of the trials of one method."""
-    is_built_in, is_timing, is_retimed, arms, file, text, base_text = sweep
-    code = dict.fromkeys(arms, {} if is_built_in else codes.get(method.partition(",")[0], {}))
-    stage = {**given, "output_dir": pathlib.Path(file).parent, "set": None, "params": None, "arm_code": code}
+    arm, is_timing, arms, source = sweep
+    code = dict.fromkeys(arms, codes.get(arm, {}))
     heard = sweeps.Warner(lambda _: True) if is_timing else warn
-    source = {"file": file, "text": text, "base_text": base_text, "is_retimed": is_retimed}
-    try:
-        with signals.deferred():
-            done = sweeps.execute(stage, source, heard)
-    except _engine.InputError as error:
-        generated = re.escape(file.removesuffix("s.toml")) + r"s?\.toml(:\d+){0,2}: "
-        raise _engine.InputError(re.sub(generated, f"{method}: ", str(error))) from None
+    done = studies.execute_stage({**given, "arm_code": code}, source, heard)
     for name in sorted(done.failures.keys() - done.results.keys()):  # the others have the cause in their results
         raise _engine.InputError(f"{method}: {done.failures[name]}")

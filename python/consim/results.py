@@ -8,7 +8,6 @@ import errno
 import operator
 import os
 import pathlib
-import re
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -22,6 +21,7 @@ from consim._output._notes import warn_caller
 from consim._output._result_file import opened as _open
 from consim._output._result_file import repaired_copy as _repaired_copy
 from consim._output._result_file import source as _source
+from consim._output.status import Status
 from consim._output.temporary import TemporaryFolder
 from consim.explanations import Explanation
 
@@ -149,7 +149,7 @@ class Result:
     def _has_ended(self) -> bool:
         try:
             with _open(self._file) as file:
-                return bool(_attributes(file)["status"] != "running")
+                return bool(_attributes(file)["status"] != Status.RUNNING)
         except Exception:
             return False
 
@@ -165,7 +165,7 @@ class Result:
         Successive halving pauses the trials that it eliminates.
         """
         stored = str(self.attributes["status"])  # a killed run's file still says "running"
-        if stored in ("running", "interrupted") and not _engine.writer_lives(str(self._file)):
+        if stored in (Status.RUNNING, Status.INTERRUPTED) and not _engine.writer_lives(str(self._file)):
             with contextlib.suppress(_engine.InputError):  # another run has just begun to replace it
                 return _engine.status(str(self._file))
         return stored
@@ -380,7 +380,7 @@ class Result:
         step, arrays = self._read(lambda file: _model(file, node))
         if step is None:
             raise ValueError(f'{self.path} has no model; set output.models = "averaged"')
-        if not step and self.status in ("diverged", "failed"):
+        if not step and self.status in (Status.DIVERGED, Status.FAILED):
             raise ValueError(f"{self.path} has no model, since the run {self.status}")
         if not step:
             raise ValueError(f"{self.path} has no model yet: the run stores it when it ends")
@@ -523,8 +523,9 @@ def _model(file: h5py.File, node: int | None) -> tuple[int | None, dict[str, Any
 
 def _clients(file: h5py.File) -> int:
     """Returns `cluster.clients`, or 0 if it isn't set."""
-    found = re.search(rb"^\[cluster\]\n(?:[^[\n].*\n)*?clients = (\d+)", file["scenario"][()], re.MULTILINE)
-    return int(file["client_models"].attrs["clients"] if "client_models" in file else found[1] if found else 0)
+    if "client_models" in file:
+        return int(file["client_models"].attrs["clients"])
+    return _engine.clients_in(file["scenario"][()].decode())
 
 
 def _private_arrays(file: h5py.File, client: int) -> dict[str, Any] | None:

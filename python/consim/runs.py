@@ -18,6 +18,7 @@ from consim import _engine, topologies
 from consim._data import region_tables
 from consim._output import _notes
 from consim._output import progress as progress_bar
+from consim._output.status import Status
 from consim._resume import identity, rule_state
 from consim._torch import devices, loading, signals, torch_state
 from consim.callbacks import Callback, Dispatcher, check_callbacks
@@ -200,14 +201,13 @@ def run(
         result = Result(output, summary=summary, folder=folder, model=work.model, directory=what["directory"])
         if isinstance(scenario, Result) and scenario._file == result._file:
             result._folder = scenario._folder
-        if summary["is_script"] and summary["status"] == "failed":
+        if summary["is_script"] and summary["status"] == Status.FAILED:
             failure = LaunchError(summary["reason"])
             failure.result = result
             raise failure
-        if summary["status"] in ("diverged", "failed"):
-            notes.mention(f"the run {summary['status']} after {summary['steps']} steps: {summary['reason']}")
-        if summary["status"] == "interrupted":
-            notes.mention(f"the run was interrupted after {summary['steps']} steps: {summary['reason']}")
+        if summary["status"] in (Status.DIVERGED, Status.FAILED, Status.INTERRUPTED):
+            ended = "was interrupted" if summary["status"] == Status.INTERRUPTED else summary["status"]
+            notes.mention(f"the run {ended} after {summary['steps']} steps: {summary['reason']}")
     return result
 
 
@@ -527,7 +527,7 @@ def _unused_without_output(
 
 def _late_notes(call: Call, summary: _engine.RunSummary) -> list[str | _engine.Note]:
     """Returns the notes on the caller's code that are known only when the run has ended."""
-    params, stop_step, is_complete = call.work.params, call.callbacks.stop_step, summary.status == "complete"
+    params, stop_step, is_complete = call.work.params, call.callbacks.stop_step, summary.status == Status.COMPLETE
     unread = sorted(params.unread) if params and is_complete and not summary.was_reused else []
     texts = [f"params.{name} has no effect, since no function has read it from its context" for name in unread]
     notes: list[str | _engine.Note] = [_engine.Note(text, _engine.NoteKind.UNUSED_BY_METHOD) for text in texts]

@@ -16,7 +16,6 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs, sweeps
-from consim._output import metric_names
 from consim._resume import rule_state
 from consim._torch import signals
 from consim.context import Params
@@ -147,8 +146,7 @@ def study(
         >>> list(answer.arms.verdict[1:])
         ['harmless', 'harmless']
     """
-    given = _sweep_arguments(scenario, output_dir, arguments)
-    names = list(given["metrics"].keys()) if hasattr(given["metrics"], "keys") else []
+    given = sweep_arguments(scenario, output_dir, arguments, _NOT_FOR_STUDIES)
     options = _engine.StudyOptions()
     options.has_local_tests = given["local_test"] is not None
     options.has_own_optimizer = given["optimizer"] is not None
@@ -163,7 +161,7 @@ def study(
         ("phases", phases or [], "a list of integers"),
         ("fractions", listed(fractions), "a list of numbers, such as [0.5]"),
         ("seeds", seeds, "the number of seeds"),
-        ("metric", metric_names.as_quantity(metric, names) if isinstance(metric, str) else metric or "", "a name"),
+        ("metric", sweeps.as_quantity(metric or "", given["metrics"]), "a name"),
         ("goal", goal or "", '"highest" or "lowest"'),
         ("tolerance", str(tolerance), "a number"),
         ("ddp_learning_rate", ddp_learning_rate, "a number"),
@@ -175,24 +173,29 @@ def study(
         warn(note)
     stages: dict[str, sweeps.Sweep] = {}  # the last sweep of each folder
     while not stages or planned.advance():
-        source: dict[str, Any] = {"file": planned.sweep_file, "text": planned.sweep_text, "is_retimed": True}
-        source["base_text"] = planned.base_text
-        stage = {**given, "output_dir": planned.folder, "set": None, "params": None}  # the base has these keys
-        with signals.deferred():
-            stages[planned.folder] = sweeps.execute(stage, source, warn, planned)
+        stages[planned.sweep.folder] = execute_stage(given, planned.sweep, warn, planned)
     return Study(planned, folder, next(iter(stages.values())))
 
 
-def _sweep_arguments(
-    scenario: runs.Scenario, output_dir: str | os.PathLike[str], arguments: Mapping[str, Any]
+def sweep_arguments(
+    scenario: runs.Scenario, output_dir: Any, arguments: Mapping[str, Any], excluded: Mapping[str, str]
 ) -> dict[str, Any]:
-    """Returns all arguments of `sweep`, with its defaults."""
-    for name, cause in _NOT_FOR_STUDIES.items():
+    """Returns all arguments of `sweep`, with its defaults. Rejects the `excluded` ones, each with its reason."""
+    for name, cause in excluded.items():
         if arguments.get(name) is not None:
             raise _engine.InputError(f"{name}: {cause}")
     bound = inspect.signature(sweeps.sweep).bind(scenario, output_dir=output_dir, **arguments)
     bound.apply_defaults()
     return dict(bound.arguments)
+
+
+def execute_stage(
+    given: Mapping[str, Any], source: _engine.SweepRequest, warn: sweeps.Warner, planned: _engine.Study | None = None
+) -> sweeps.Sweep:
+    """Executes a derived sweep, whose base already has the keys of `set` and `params`."""
+    with signals.deferred():
+        stage = {**given, "output_dir": source.folder, "set": None, "params": None}
+        return sweeps.execute(stage, source, warn, planned)
 
 
 def as_html(text: str, svg: str) -> str:

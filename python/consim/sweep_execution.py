@@ -7,7 +7,6 @@ import contextlib
 import dataclasses
 import os
 import pathlib
-import re
 import time
 import traceback
 import uuid
@@ -19,6 +18,7 @@ from consim import _engine, runs, sweep_devices
 from consim._executor import parcel, pools, settings
 from consim._output import _notes
 from consim._output.progress import Bar
+from consim._output.status import Status
 from consim._torch import signals
 from consim.callbacks import STOPPED_BY
 from consim.results import Result
@@ -35,10 +35,11 @@ _NOT_STARTED = "not started: the sweep was stopped, or the worker can't see outp
 class Outcome:
     """The value of a task. It describes an exception in words, since the caller may be unable to unpickle that."""
 
-    status: str
+    status: Status = Status.FAILED
+    reason: str = ""  # why the task has failed, if the result can't tell
     notes: list[_engine.Note] = dataclasses.field(default_factory=list)
     idle: list[str] = dataclasses.field(default_factory=list)  # notes on `threads` and the like
-    is_error: bool = False  # whether the status is the text of an exception
+    is_error: bool = False  # whether the reason is the text of an exception
     traceback: str = ""  # unless the exception is an InputError
     rejection: str = ""  # the reason why no worker of this executor can execute the sweep
     report: parcel.Report = dataclasses.field(default_factory=parcel.Report)
@@ -46,7 +47,7 @@ class Outcome:
 
     @staticmethod
     def of(error: BaseException) -> Outcome:
-        outcome = Outcome(f"{type(error).__name__}: {error}", vars(error).pop(_NOTES, []), is_error=True)
+        outcome = Outcome(reason=f"{type(error).__name__}: {error}", notes=vars(error).pop(_NOTES, []), is_error=True)
         if isinstance(error, parcel.Rejection):
             outcome.rejection = str(error)
         elif isinstance(error, RuntimeError) and "fork-based multiprocessing" in str(error):
@@ -236,12 +237,12 @@ class Execution:
         for text, category, file, line in outcome.report.warnings:
             warnings.warn_explicit(text, category, file, line, registry=self.shown)
         notes: list[Note] = [(note, name) for note in outcome.notes]
-        if outcome.traceback and outcome.status not in self.errors.values():
+        if outcome.traceback and outcome.reason not in self.errors.values():
             notes.append(f"the run {name} failed:\n{outcome.traceback}")
         if outcome.is_error:
-            self.errors[name] = outcome.status
+            self.errors[name] = outcome.reason
         self.idle.append(outcome.idle)
-        self.planned.end(i, outcome.status)
+        self.planned.end(i, outcome.status.value, outcome.reason)
         return [*notes, *outcome.report.notes, *self._notes_on_cores(outcome.usage)]
 
     def _check_executor(self, i: int, error: Exception) -> None:
@@ -266,7 +267,7 @@ class Execution:
 
 def _cause(run: dict[str, Any]) -> str:
     """Returns the status of an incomplete result, or else why the run has none."""
-    has_result = run["status"] != "blocked" and os.path.exists(run["output"])
+    has_result = run["status"] != Status.BLOCKED and os.path.exists(run["output"])
     return str(run["status"] if has_result else run["reason"] or run["status"])
 
 
@@ -280,7 +281,7 @@ def _may_be_writing(output: str) -> bool:
     """Whether a run may still be writing its result. Without locks, only the stored status can tell."""
     if _engine.supports_locks(output):
         return _engine.writer_lives(output)
-    return os.path.exists(output) and Result(output).attributes["status"] == "running"
+    return os.path.exists(output) and Result(output).attributes["status"] == Status.RUNNING
 
 
 def _version_of(output: str) -> tuple[int, int] | None:
@@ -296,7 +297,7 @@ def _make(
 ) -> Outcome:
     """Executes one run, possibly on another machine."""
     if marker and (_engine.signal_is_pending() or not pathlib.Path(marker).exists()):
-        return Outcome(_NOT_STARTED)
+        return Outcome(reason=_NOT_STARTED)
     if isinstance(work, runs.Work):
         return _execute(run, begin_from, work, marker, progress)
     report, start = parcel.Report(), time.monotonic()
@@ -310,7 +311,7 @@ def _make(
             if run["can_use_gpu"] and not (run["is_script"] or shared.cores or shared.threads or shared.processes):
                 outcome.usage = pools.Usage.since(start, shared.workers)
         except Exception as error:
-            outcome = Outcome.of(error) if os.path.exists(marker) else Outcome(_NOT_STARTED)
+            outcome = Outcome.of(error) if os.path.exists(marker) else Outcome(reason=_NOT_STARTED)
     outcome.report = report
     return outcome
 
@@ -323,7 +324,7 @@ def _with_modes(modes: dict[str, Any], run: dict[str, Any], execute: Callable[[]
             settings.apply_to_thread(modes, stack)
             return execute()
 
-    if not pools.is_fork() or not re.search(r"\bthreads_per_gradient = (?!1\b)", run["scenario"]):
+    if not pools.is_fork() or not run["has_threaded_kernels"]:
         return call()
     with concurrent.futures.ThreadPoolExecutor(1) as thread:
         return thread.submit(call).result()
@@ -349,5 +350,5 @@ def _execute(run: dict[str, Any], begin_from: list[str], work: runs.Work, marker
         except Exception as error:
             vars(error)[_NOTES] = sink.reported
             raise
-    status = _engine.status(run["output"]) if summary["status"] == "interrupted" else summary["status"]
-    return Outcome(status, sink.reported, idle)
+    status = _engine.status(run["output"]) if summary["status"] == Status.INTERRUPTED else summary["status"]
+    return Outcome(Status(status), notes=sink.reported, idle=idle)

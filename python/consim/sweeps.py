@@ -22,6 +22,7 @@ from consim._engine import NoteKind
 from consim._executor import pools
 from consim._fingerprint import evidence
 from consim._output import _notes, metric_names
+from consim._output.status import Status
 from consim._resume import identity, rule_state
 from consim._torch import devices, signals, torch_state
 from consim.plots import Figure, plot
@@ -40,9 +41,6 @@ if TYPE_CHECKING:
     from torch.optim import Optimizer
 
     from consim.callbacks import Callback
-
-# File names for the TOML texts generated from arguments. Stored results have the second as their scenario's name.
-_ARGUMENTS, _DICT = "<arguments>", "run.toml"
 
 _CODE = ("rule", "loss", "step", "optimizer", "scheduler")  # the arguments that an arm can replace
 
@@ -63,25 +61,24 @@ class Sweep:
         trials: The result of each trial run, by name.
     """
 
-    _has_arms = False  # whether `sweep` has got `arms`
-
     def __init__(self, results: dict[str, Result], failures: dict[str, str]) -> None:
         self.results = results
         self.failures = failures
         self.tuned: dict[str, dict[str, Any]] = {}
         self.trials: dict[str, Result] = {}
+        self._arm_of: dict[str, str] = {}  # by the name of a run, if `sweep` has got `arms`
 
     def table(self, *values: str, **options: Any) -> pandas.DataFrame | str:
         """Compares the sweep's results; see `consim.table` for the arguments and the returned table.
 
         With `arms`, `over_seeds` averages each arm separately, and the column "arm" has its name."""
-        if not (options == {"over_seeds": True} and self._has_arms and self.results):
+        if not (options == {"over_seeds": True} and self._arm_of and self.results):
             return table(self, *values, **options)
         import pandas
 
         arms: dict[str, list[Result]] = {}
         for name, result in self.results.items():
-            arms.setdefault(name.partition(",")[0], []).append(result)
+            arms.setdefault(self._arm_of[name], []).append(result)
         frames = [pandas.DataFrame(table(some, *values, over_seeds=True)).assign(arm=arm) for arm, some in arms.items()]
         columns = dict.fromkeys(column for frame in frames for column in frame.columns[-2::-1])  # keys come first
         return pandas.concat(frames, ignore_index=True)[["arm", *reversed(columns)]]
@@ -216,7 +213,7 @@ def sweep(
         ['ddp', 'mine']
     """
     arguments = dict(locals())
-    tune = tune and _with_metrics(tune, metrics)
+    tune = tune and {**tune, **{key: as_quantity(tune[key], metrics) for key in ("highest", "lowest") if key in tune}}
     with signals.deferred():
         tables, arguments["arm_code"] = (None, None) if arms is None else _arms(arms, arguments)
         return execute(arguments, _source(scenario, axes, tune, tables))
@@ -268,13 +265,18 @@ def _arms(arms: Any, arguments: Mapping[str, Any]) -> tuple[list[dict[str, Any]]
             advice = "remove one of them" if "rule" in code else 'add "rule": None to the arm'
             raise _engine.InputError(f'arms: {name}: algorithm.kind: found "{kind}" although a rule is given; {advice}')
         # The keys in a table that an arm replaces aren't tuned, but every optimizer has a learning rate.
-        if "optimizer" in keys and "learning_rate" not in repr([keys, grids]):
+        own = [*keys, *(key for grid in grids.values() for key in grid)]
+        if "optimizer" in keys and "learning_rate" not in keys["optimizer"] and not any(map(_is_rate, own)):
             grid = _axes((arguments["tune"] or {}).get("axes", {}))
-            rates = {key: values for key, values in grid.items() if key.startswith("optimizer.learning_rate")}
+            rates = {key: values for key, values in grid.items() if _is_rate(key)}
             grids["tune"] = {**rates, **grids.get("tune", {})}
         tables.append({"name": name, "set": _changes(keys, arguments["model"]), **grids})
         codes.update({name: code} if code else {})
     return tables, codes
+
+
+def _is_rate(key: str) -> bool:
+    return key.split(".")[:2] == ["optimizer", "learning_rate"]
 
 
 def _changes(keys: Mapping[str, Any], model: Any) -> dict[str, Any]:
@@ -333,7 +335,7 @@ class _Parts:
 
 def execute(
     arguments: Mapping[str, Any],
-    source: Mapping[str, Any],
+    source: _engine.SweepRequest,
     warn_once: Warner | None = None,
     study: _engine.Study | None = None,
 ) -> Sweep:
@@ -346,29 +348,26 @@ def execute(
     folder = pathlib.Path(arguments["output_dir"]).absolute()
     if folder.is_file():
         raise _engine.InputError(f"output_dir: {folder} is a file; expected a folder")
-    set, tune, overwrite = arguments["set"], arguments["tune"], arguments["overwrite"]
-    model, retry_failed = work.model, arguments["retry_failed"]
     warn_once = warn_once or Warner()
-    how: dict[str, Any] = {"set": _changes(set or {}, model), "retry_failed": retry_failed, "overwrite": overwrite}
-    how["keep_outdated"] = arguments["keep_outdated"]
+    changes = _changes(arguments["set"] or {}, work.model)
     program_notes: list[str] = []
     if work.program is not None:
-        how["set"]["script.function"], program_notes = _program_name(work)
+        changes["script.function"], program_notes = _program_name(work)
 
     def warn(notes: Iterable[Note]) -> None:
         for note in notes:
-            one, run = note if isinstance(note, tuple) else (note, "")
-            warn_once(_in_terms_of_arguments(one, source) if isinstance(one, str) else one, run)
+            warn_once(*(note if isinstance(note, tuple) else (note, "")))
 
-    if work.local_test is not None and "local_test" in repr(tune):
-        warn(["tune: trials are compared on local_test, which validation samples don't replace; pass validation sets"])
     parts = _Parts(work, arguments, folder)
-    with _planning(work, source) as notes:
+    with _planning(work) as notes:
         if not parts.is_custom:
             parts("", {})  # reports the arguments that need custom code
-        how.update(parts_of=parts if parts.is_custom else None, has_model=model is not None, codes=parts.codes)
         params = runs.settings(None, arguments["params"])
-        planned = _engine.Sweep(**source, **how, params=params, folder=str(folder), study=study)
+        source = source.completed(str(folder), changes, params, work.model is not None, parts.codes)
+        existing = {name: arguments[name] for name in ("retry_failed", "overwrite", "keep_outdated")}
+        planned = _engine.Sweep(source, parts if parts.is_custom else None, parts.codes, **existing)
+    if work.local_test is not None and planned.tunes_on_local_tests:
+        warn(["tune: trials are compared on local_test, which validation samples don't replace; pass validation sets"])
     folder.mkdir(parents=True, exist_ok=True)
     if study is not None:
         study.write_sweep()
@@ -381,18 +380,18 @@ def execute(
         signals.raise_held()
         if not planned.is_tuning:
             break
-        with _planning(work, source) as notes:
+        with _planning(work) as notes:
             if not planned.advance():
                 break
     results, initializations = _results([*planned.trials(), *stage.all], work)
     done = _outcome(planned, stage, results)
-    done._has_arms = arguments.get("arms") is not None
+    done._arm_of = {run["name"]: run["arm"] for run in stage.all if arguments.get("arms") is not None}
     seeds = {run["seed"] for run in stage.all if run["uses_initialization"]}
     starts = [initializations[seed] for seed in seeds & initializations.keys()]
     if len(starts) > 1 and all(one == starts[0] for one in starts):
         warn([_ONE_INITIALIZATION])
     warn(planned.final_notes())
-    warn_once(_in_terms_of_arguments(_note_on_failures(done, planned.is_tuning), source), kind=NoteKind.FAILED_RUNS)
+    warn_once(_note_on_failures(done, planned.is_tuning), kind=NoteKind.FAILED_RUNS)
     return done
 
 
@@ -418,31 +417,29 @@ def _source(
     axes: Mapping[str, Sequence[Any]] | None,
     tune: Mapping[str, Any] | None,
     arms: list[dict[str, Any]] | None = None,
-) -> dict[str, Any]:
-    """Returns the sweep file, or TOML texts of a sweep and its base with paths relative to the working directory.
+) -> _engine.SweepRequest:
+    """Returns the sweep file, or the sweep of the arguments, whose paths are relative to the working directory.
 
     File names are absolute, since the sweep reads them again after its trials, which may change that directory."""
     if isinstance(scenario, Mapping):
-        base, base_text = _DICT, _engine.toml(runs.with_graphs(scenario))
+        name, base = "run.toml", runs.with_graphs(scenario)  # the stem is the default name of the scenario
     elif axes is None and tune is None and arms is None:
         file = pathlib.Path(scenario).absolute() if os.path.isfile(scenario) else scenario  # or else an example
-        return {"file": os.fspath(file), "text": None, "base_text": None}
+        return _engine.SweepRequest(os.fspath(file))
     else:
-        base, base_text = os.fspath(scenario), None
-    keys: dict[str, Any] = {"base": base, "axes": _axes(axes or {})}
+        name, base = os.fspath(scenario), None
+    keys: dict[str, Any] = {"base": name, "axes": _axes(axes or {})}
     if tune is not None:
         keys["tune"] = {**tune, "axes": _axes(tune.get("axes", {}))}
         if isinstance(tune.get("seeds"), range):
             keys["tune"]["seeds"] = list(tune["seeds"])
-    text = _engine.toml(keys if arms is None else {**keys, "arms": arms})
-    return {"file": os.path.abspath(_ARGUMENTS), "text": text, "base_text": base_text, "arms_last": arms is not None}
+    return _engine.SweepRequest(os.path.abspath("sweep"), keys if arms is None else {**keys, "arms": arms}, base)
 
 
-def _with_metrics(tune: Mapping[str, Any], metrics: Any) -> dict[str, Any]:
-    """Respells the custom metric by which trials are compared."""
+def as_quantity(metric: Any, metrics: Any) -> Any:
+    """Respells a metric that is one of the custom `metrics`. Anything but a text is left for the engine to reject."""
     names = list(metrics.keys()) if hasattr(metrics, "keys") else []
-    goals = {key: tune[key] for key in ("highest", "lowest") if isinstance(tune.get(key), str)}
-    return {**tune, **{key: metric_names.as_quantity(text, names) for key, text in goals.items()}}
+    return metric_names.as_quantity(metric, names) if isinstance(metric, str) else metric
 
 
 def _axes(axes: Mapping[str, Sequence[Any]]) -> dict[str, list[Any]]:
@@ -454,44 +451,14 @@ def _axes(axes: Mapping[str, Sequence[Any]]) -> dict[str, list[Any]]:
     return {key: [runs.with_graphs({key: one})[key] for one in values] for key, values in axes.items()}
 
 
-def _in_terms_of_arguments(message: str, source: Mapping[str, Any]) -> str:
-    """Rewrites a message for Python callers, without the line numbers of generated TOML."""
-    place = r"(:\d+){0,2}: "
-    if source["file"].endswith(_ARGUMENTS):
-        for name in (_ARGUMENTS, _DICT):
-            message = message.replace(source["file"].removesuffix(_ARGUMENTS) + name, name)
-    message = re.sub(rf"{_ARGUMENTS}{place}(?=tune|base)", "", message)
-    if source.get("arms_last"):
-        message = _in_terms_of_arms(message, source["text"])
-    message = re.sub(rf"{_ARGUMENTS}{place}", "axes: ", message)
-    if source["base_text"] is not None:
-        message = re.sub(rf"(?m)^{re.escape(_DICT)}{place}", "", message)
-    return message
-
-
-def _in_terms_of_arms(message: str, text: str) -> str:
-    """Replaces the positions within the arms of a generated sweep, which are on one line, by the names of these."""
-    *before, line = text.rstrip().split("\n")
-    starts = {found.start(): found[1] for found in re.finditer(r'{ name = "([^"]+)", set = ', line)}
-
-    def arm_at(place: re.Match[str]) -> str:
-        return f"arms: {[name for start, name in starts.items() if start < int(place[1])][-1]}: "
-
-    message = re.sub(rf"{_ARGUMENTS}:{len(before) + 1}:(\d+): (arms\.\d+\.(set\.)?)?", arm_at, message)
-    return re.sub(rf"(, set)? in line {len(before) + 1}\b", " of an arm", message)
-
-
 @contextlib.contextmanager
-def _planning(work: runs.Work, source: Mapping[str, Any]) -> Iterator[list[str]]:
+def _planning(work: runs.Work) -> Iterator[list[str]]:
     """Collects the warnings of planning, which repeat for each point, in the list that it yields."""
     notes: list[str] = []
-    try:
-        with contextlib.nullcontext() if work.model is None else torch_state.state.kept():
-            with warnings.catch_warnings(record=True) as caught, devices.selected_on_demand(work.device_name):
-                yield notes
-        notes += [str(warning.message) for warning in caught]
-    except _engine.InputError as error:
-        raise _engine.InputError(_in_terms_of_arguments(str(error), source)) from None
+    with contextlib.nullcontext() if work.model is None else torch_state.state.kept():
+        with warnings.catch_warnings(record=True) as caught, devices.selected_on_demand(work.device_name):
+            yield notes
+    notes += [str(warning.message) for warning in caught]
 
 
 def _results(planned: list[dict[str, Any]], work: runs.Work) -> tuple[dict[str, Result], dict[int, evidence.Signal]]:
@@ -517,7 +484,7 @@ def _outcome(planned: _engine.Sweep, last: Execution, by_path: Mapping[str, Resu
         return {run["name"]: by_path[run["output"]] for run in stage if run["output"] in by_path}
 
     if planned.is_tuning:  # a trial that diverges is no failure: it just isn't chosen
-        failed = {run["name"] for run in planned.trials() if run["status"] != "diverged"}
+        failed = {run["name"] for run in planned.trials() if run["status"] != Status.DIVERGED}
         done = Sweep({}, {f"trials/{name}": reason for name, reason in last.failures.items() if name in failed})
     else:
         done = Sweep(results(last.all), last.failures)

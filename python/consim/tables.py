@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from consim import _engine
 from consim._output._notes import warn_caller
+from consim._output.status import Status
 from consim._result_arguments import Sources, distinct_values, label_pairs, paths_of, some_paths_of, text_of
 
 if TYPE_CHECKING:
@@ -90,7 +91,8 @@ def table(
     names = [path.stem for path in paths]
     if len(set(names)) < len(names):
         names = [f"{path.parent.name}/{path.stem}" for path in paths]
-    early = [f"{name} ({how})" for name, how in zip(names, found["statuses"]) if how not in ("complete", "paused")]
+    intended = Status.COMPLETE, Status.PAUSED
+    early = [f"{name} ({how})" for name, how in zip(names, found["statuses"]) if how not in intended]
     if early:
         some = "; ".join(early[:3])
         warn_caller(f"{len(early)} of {len(names)} rows are from incomplete runs: {some}")

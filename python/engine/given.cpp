@@ -113,27 +113,6 @@ void drop_replaced(NetworkWorkload& workload) {
   if (!std::holds_alternative<models::GivenNetwork>(workload.model)) warn(kModelIsReplaced);
 }
 
-// Returns the overrides that complete a workload for a custom model, so that a scenario needn't
-// name a dataset or a model. The keys of a quadratic objective don't apply, so its whole table is
-// replaced.
-std::vector<std::string> missing_workload(const description::Value& root) {
-  if (string_at(root, "workload.dataset") == "quadratic") {
-    std::vector<std::string> keys;
-    for (const auto& entry :
-         description::find_value(root, "workload")->get<description::Table>()->entries)
-      keys.push_back("workload." + entry.key);
-    warn(base::no_effect(keys, "model= replaces the quadratic objective"));
-    return {"workload={ dataset = \"given\", model = \"given\" }"};
-  }
-  const bool has_model = description::find_value(root, "workload.model") != nullptr;
-  if (description::find_value(root, "workload.dataset") != nullptr) {
-    if (has_model) return {};
-    return {"workload.model=\"given\""};
-  }
-  if (has_model && string_at(root, "workload.model") != "given") warn(kModelIsReplaced);
-  return {"workload.dataset=\"given\"", "workload.model=\"given\""};
-}
-
 Scenario parsed(const RunRequest& request, const std::vector<std::string>& settings,
                 std::vector<std::string>* notes = nullptr) {
   const std::string file = request.file.empty() ? kDictFile : request.file;
@@ -188,8 +167,23 @@ void mention(const std::string& text) {
   nb::module_::import_("consim._output._notes").attr("mention")(text);
 }
 
-std::vector<std::string> given_workload(const std::string& text, const std::string& file) {
-  return missing_workload(description::parse_document(text, file));
+// The keys of a quadratic objective don't apply, so its whole table is replaced.
+std::vector<std::string> missing_workload(const description::Value& root) {
+  if (string_at(root, "workload.dataset") == "quadratic") {
+    std::vector<std::string> keys;
+    for (const auto& entry :
+         description::find_value(root, "workload")->get<description::Table>()->entries)
+      keys.push_back("workload." + entry.key);
+    warn(base::no_effect(keys, "model= replaces the quadratic objective"));
+    return {"workload={ dataset = \"given\", model = \"given\" }"};
+  }
+  const bool has_model = description::find_value(root, "workload.model") != nullptr;
+  if (description::find_value(root, "workload.dataset") != nullptr) {
+    if (has_model) return {};
+    return {"workload.model=\"given\""};
+  }
+  if (has_model && string_at(root, "workload.model") != "given") warn(kModelIsReplaced);
+  return {"workload.dataset=\"given\"", "workload.model=\"given\""};
 }
 
 // A table with `order` is one of dsgd, the default, which the rule replaces later.
@@ -210,7 +204,7 @@ std::vector<std::string> settings_with_rule(const RunRequest& request,
 }
 
 std::vector<std::string> settings_with_workload(const RunRequest& request) {
-  std::vector<std::string> settings = given_workload(request.text, request.file);
+  std::vector<std::string> settings = missing_workload(document_of(request, {}));
   settings.insert(settings.end(), request.settings.begin(), request.settings.end());
   for (std::string& setting : missing_workload(document_of(request, settings)))
     settings.push_back(std::move(setting));
@@ -221,7 +215,8 @@ base::InputError for_python(const base::InputError& error) {
   std::vector<base::Problem> problems = error.problems();
   for (base::Problem& problem : problems) {
     const bool is_setting = problem.file.starts_with("--set[");
-    if (!is_setting && problem.file != kDictFile) continue;
+    const bool is_in_dict = problem.file == kDictFile && (problem.line > 0 || !problem.key.empty());
+    if (!is_setting && !is_in_dict && !problem.file.empty()) continue;
     problem.file = is_setting ? kSetFile : "";
     problem.line = problem.column = 0;
   }
@@ -235,11 +230,9 @@ std::uint64_t seed_of(const RunRequest& request) {
   return seed == nullptr || *seed < 0 ? Scenario().seed : static_cast<std::uint64_t>(*seed);
 }
 
-int clients_of(const RunRequest& request, bool has_rule) try {
+int clients_of(const RunRequest& request, bool has_rule) {
   const std::vector<std::string> settings = settings_with_workload(request);
   return clients(parsed(request, has_rule ? settings_with_rule(request, settings) : settings));
-} catch (const base::InputError& error) {
-  throw for_python(error);
 }
 
 nb::dict params_of(const RunRequest& request) {
@@ -247,6 +240,13 @@ nb::dict params_of(const RunRequest& request) {
   const description::Value* found = description::find_value(root, "params");
   const bool is_table = found != nullptr && found->get<description::Table>() != nullptr;
   return is_table ? nb::cast<nb::dict>(to_python(*found)) : nb::dict();
+}
+
+nb::dict params_in(const Scenario& scenario) {
+  nb::dict params;
+  for (const auto& [name, text] : scenario.params)
+    params[name.c_str()] = to_python(description::parse_value(text, {}).value());
+  return params;
 }
 
 Scenario scenario_of(const RunRequest& request) {

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "base/description/document.h"
 #include "base/errors.h"
 #include "run/assembly/machine.h"
 #include "scenarios/config/scenario.h"
@@ -54,7 +55,7 @@ void mention(const std::string& text);
 
 /// Returns the overrides that prepare a scenario for a custom model; none if it names a dataset and
 /// a model.
-std::vector<std::string> given_workload(const std::string& text, const std::string& file);
+std::vector<std::string> missing_workload(const description::Value& root);
 /// Returns the caller's overrides, surrounded by those that complete the workload. These are
 /// repeated afterwards because the caller's may replace the workload table.
 std::vector<std::string> settings_with_workload(const RunRequest& request);
@@ -69,6 +70,7 @@ std::uint64_t seed_of(const RunRequest& request);
 int clients_of(const RunRequest& request, bool has_rule);
 /// Returns the table [params] as a dict. scenario_of() validates it.
 nb::dict params_of(const RunRequest& request);
+nb::dict params_in(const scenarios::Scenario& scenario);
 /// Parses the scenario and inserts the caller's objects. Throws InputError. Requires the GIL.
 scenarios::Scenario scenario_of(const RunRequest& request);
 /// Like scenario_of(), but with more overrides, and without notes on the text.
@@ -85,7 +87,8 @@ void put_rule(sim::GivenRule::Config rule, scenarios::Scenario& scenario);
 run::Task task_of(const scenarios::Scenario& scenario, const Given& given,
                   const std::string& device);
 
-/// Adapts an error to Python callers: removes positions in text that they haven't written.
+/// Adapts an error to Python callers: removes positions in text that they haven't written. The
+/// module applies it to every error that reaches Python.
 base::InputError for_python(const base::InputError& error);
 
 }  // namespace consim::python

@@ -14,6 +14,7 @@
 #include "python/engine/counted_work.h"
 #include "python/engine/cpu_kernels.h"
 #include "python/engine/data.h"
+#include "python/engine/given.h"
 #include "python/engine/gpus.h"
 #include "python/engine/memory.h"
 #include "python/engine/model_info.h"
@@ -39,6 +40,13 @@ void translate_callback_error(const std::exception_ptr& thrown, void*) try {
   nb::python_error(error.error()).restore();
 }
 
+// `type` is the class consim.InputError.
+void translate_input_error(const std::exception_ptr& thrown, void* type) try {
+  std::rethrow_exception(thrown);
+} catch (const base::InputError& error) {
+  PyErr_SetString(static_cast<PyObject*>(type), for_python(error).what());
+}
+
 }  // namespace
 }  // namespace consim::python
 
@@ -50,6 +58,7 @@ NB_MODULE(_engine, module) {
   module.attr("__version__") = run::program_version();
   const nb::exception<base::InputError> input_error(module, "InputError", PyExc_ValueError);
   input_error.attr("__module__") = "consim";
+  nb::register_exception_translator(translate_input_error, input_error.ptr());
   nb::register_exception_translator(translate_callback_error);
   base::g_front_end = base::FrontEnd::kPython;
   bind_rules(module);

@@ -14,6 +14,7 @@
 #include "analysis/quantity.h"
 #include "analysis/result_table.h"
 #include "analysis/run_chart.h"
+#include "base/description/document.h"
 #include "base/errors.h"
 #include "run/ending.h"
 #include "run/results/grouping.h"
@@ -34,9 +35,14 @@ using namespace nb::literals;
 
 // Returns how a run ended, in the terms of `consim table`.
 std::string status_of(const results::ResultSummary& summary) {
-  if (run::is_paused(summary)) return "paused";
-  const std::string outcome = analysis::outcome_of(summary);
-  return outcome.empty() ? "complete" : outcome;
+  return run::is_paused(summary) ? "paused" : status_text(summary);
+}
+
+// Returns "min" or "max" for a column that scores a model, and otherwise "".
+std::string mode_of_column(const std::string& column) {
+  const results::Measure measure = analysis::measure_of({.column = column});
+  if (measure.units != "1" || measure.better == results::Better::kNeither) return "";
+  return measure.better == results::Better::kMore ? "max" : "min";
 }
 
 // Returns a warning if the results have different numerics. Skips unreadable and open files.
@@ -239,6 +245,15 @@ void bind_results(nb::module_& module) {
   module.def("find_metric", &results::find_metric, "metrics"_a, "name"_a);
   module.def("explain", &explain, "path"_a, "what_if"_a);
   module.def("mixed_numerics", &mixed_numerics, "paths"_a);
+  module.def(
+      "clients_in",
+      [](const std::string& scenario) {
+        const description::Value keys = description::parse_document(scenario, "");
+        const description::Value* found = find_value(keys, "cluster.clients");
+        return found == nullptr ? 0 : std::get<std::int64_t>(found->data);
+      },
+      "scenario"_a);
+  module.def("mode_of", &mode_of_column, "column"_a);
   module.def(
       "status", [](const std::string& path) { return status_of(read_summary(path)); }, "path"_a);
   module.def("repair", [](const std::string& path) { results::repair(path); });

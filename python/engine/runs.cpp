@@ -69,22 +69,18 @@ run::RunSummary execute_resolved(const ResolvedRun& resolved, run::RunOptions op
   if (PyErr_CheckSignals() != 0) throw nb::python_error();
   if (summary.status == results::Status::kComplete) options.notes->add_all(notes_on_rule(scenario));
   return summary;
-} catch (const base::InputError& error) {
-  throw for_python(error);
 } catch (...) {
   // A pending KeyboardInterrupt would otherwise interrupt the caller's cleanup.
   if (PyErr_CheckSignals() != 0) throw nb::python_error();
   throw;
 }
 
-run::Forecast estimate_resolved(const ResolvedRun& resolved, const run::RunOptions& options) try {
+run::Forecast estimate_resolved(const ResolvedRun& resolved, const run::RunOptions& options) {
   const nb::gil_scoped_release others;
   std::atomic<bool> stop = false;
   return run::forecast(
       as_single_run(resolved.scenario), options.threads, options.device, stop,
       [&](const Scenario& one) { return task_of(one, resolved.given, options.device); });
-} catch (const base::InputError& error) {
-  throw for_python(error);
 }
 
 void bind_note_sink(nb::module_& module) {
@@ -238,11 +234,7 @@ void bind_scenario_facts(nb::class_<ResolvedRun>& type) {
 
 void bind_resolved_run(nb::module_& module) {
   const auto make = [](ResolvedRun* place, const RunRequest& request) {
-    try {
-      new (place) ResolvedRun{scenario_of(request), request.given};
-    } catch (const base::InputError& error) {
-      throw for_python(error);
-    }
+    new (place) ResolvedRun{scenario_of(request), request.given};
   };
   const auto execute = [](const ResolvedRun& resolved, run::RunOptions options,
                           std::shared_ptr<run::NoteSink> notes, nb::object progress,

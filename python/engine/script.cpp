@@ -29,8 +29,6 @@ constexpr std::array kOperations = {"all_reduce", "all_gather", "reduce_scatter"
                                     "broadcast",  "reduce",     "scatter",
                                     "gather",     "all_to_all", "barrier"};
 constexpr std::array kAnswers = {"clock", "poll", "source", "mark"};
-constexpr std::array kStates = {"running", "finished", "deadlocked", "exhausted"};
-constexpr std::array kStatuses = {"running", "complete", "interrupted", "diverged", "failed"};
 
 template <class Enum>
 Enum named(const auto& names, const std::string& name) {
@@ -77,7 +75,7 @@ nb::tuple advance(ScriptRun& run) {
   for (const auto& [to, node, time, value, request] : run.replay().take_answers())
     answers.append(nb::make_tuple(kAnswers.at(static_cast<std::size_t>(to)), node,
                                   (time - base::kStart).count(), value, request));
-  return nb::make_tuple(kStates.at(static_cast<std::size_t>(state)), answers);
+  return nb::make_tuple(state, answers);
 }
 
 template <class Call, class... Fields>
@@ -152,7 +150,7 @@ void bind_output(nb::class_<ScriptRun>& type) {
           "close",
           [](ScriptRun& run, const std::string& status, const std::string& reason,
              const std::vector<std::int64_t>& steps, std::int64_t parameters) {
-            run.close(named<results::Status>(kStatuses, status), reason, steps, parameters);
+            run.close(results::parse_status(status).value(), reason, steps, parameters);
           },
           "status"_a, "reason"_a, "steps"_a, "parameters"_a);
 }
@@ -171,6 +169,11 @@ void launch(ScriptRun& run) {
 }  // namespace
 
 void bind_script(nb::module_& module) {
+  nb::enum_<Replay::State>(module, "ReplayState")
+      .value("NEEDS_CALLS", Replay::State::kNeedsCalls)
+      .value("FINISHED", Replay::State::kFinished)
+      .value("DEADLOCKED", Replay::State::kDeadlocked)
+      .value("TIME_EXHAUSTED", Replay::State::kTimeExhausted);
   nb::class_<ScriptRun> type(module, "ScriptRun",
                              "The run of a launched script: run/script.h and sim/kernel/replay.h.");
   type.def("settings", &settings)

@@ -37,19 +37,20 @@ run::StudySubject subject_of(const RunRequest& request, bool has_model,
 }
 
 void bind_study_options(nb::module_& module) {
-  nb::class_<StudyOptions>(module, "StudyOptions")
+  nb::class_<run::CriterionOptions>(module, "CriterionOptions")
+      .def_rw("metric", &run::CriterionOptions::metric)
+      .def_rw("goal", &run::CriterionOptions::goal)
+      .def_rw("tolerance", &run::CriterionOptions::tolerance);
+  nb::class_<StudyOptions, run::CriterionOptions>(module, "StudyOptions")
       .def(nb::init<>())
       .def_rw("boundaries", &StudyOptions::boundaries)
       .def_rw("phases", &StudyOptions::phases)
       .def_rw("fractions", &StudyOptions::fractions)
       .def_rw("seeds", &StudyOptions::seeds)
-      .def_rw("metric", &StudyOptions::metric)
       .def_rw("has_local_tests", &StudyOptions::has_local_tests)
       .def_rw("has_own_optimizer", &StudyOptions::has_own_optimizer)
       .def_rw("keeps_outdated", &StudyOptions::keeps_outdated)
-      .def_rw("ddp_learning_rate", &StudyOptions::ddp_learning_rate)
-      .def_rw("goal", &StudyOptions::goal)
-      .def_rw("tolerance", &StudyOptions::tolerance);
+      .def_rw("ddp_learning_rate", &StudyOptions::ddp_learning_rate);
 }
 
 }  // namespace
@@ -60,21 +61,14 @@ void bind_study(nb::module_& module) {
                        const nb::dict& set, nb::object rule, bool has_model,
                        const StudyOptions& options, const std::string& folder,
                        std::optional<std::int64_t> batch_size) {
-    try {
-      const RunRequest request{text, file, settings_of(set), {nb::none(), std::move(rule)}};
-      new (place) Study(subject_of(request, has_model, batch_size), options, folder);
-    } catch (const base::InputError& error) {
-      throw for_python(error);
-    }
+    const RunRequest request{text, file, settings_of(set), {nb::none(), std::move(rule)}};
+    new (place) Study(subject_of(request, has_model, batch_size), options, folder);
   };
   nb::class_<Study>(module, "Study")
       .def("__init__", make, "scenario"_a, "file"_a, "set"_a, "rule"_a.none(), "has_model"_a,
            "options"_a, "folder"_a, "batch_size"_a = nb::none())
       .def_prop_ro("notes", [](const Study& study) { return study.design().notes; })
-      .def_prop_ro("folder", [](const Study& study) { return study.sweep().directory.string(); })
-      .def_prop_ro("sweep_file", [](const Study& study) { return study.sweep().file.string(); })
-      .def_prop_ro("sweep_text", [](const Study& study) { return *study.sweep().text; })
-      .def_prop_ro("base_text", [](const Study& study) { return *study.sweep().base_text; })
+      .def_prop_ro("sweep", &Study::sweep, nb::rv_policy::copy)
       .def("has_caused", &Study::has_caused, "note"_a)
       .def("write_sweep", &Study::write_sweep)
       .def("advance", &Study::advance)

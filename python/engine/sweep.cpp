@@ -18,13 +18,14 @@
 #include <variant>
 #include <vector>
 
+#include "analysis/quantity.h"
 #include "python/engine/given.h"
 #include "python/engine/values.h"
+#include "run/answers/answer_files.h"
 #include "run/batch/gpu_assignment.h"
 #include "run/batch/schedule.h"
 #include "run/batch/sweep_notes.h"
 #include "run/batch/tuned_batch.h"
-#include "run/study/study.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/loading/sweep.h"
 
@@ -65,15 +66,17 @@ std::set<std::string> varied_keys(const std::vector<SweepPoint*>& points) {
   return keys;
 }
 
-// Returns how a run has ended, from the status that its task has returned or the text of its error.
-// A worker's word that a run has reached its goal counts, since a shared file system may lag.
-run::RunEnding ending_of_task(const std::string& text) {
+// Returns how a run has ended, from the status that its task has returned or the cause of its
+// error. A worker's word that a run has reached its goal counts, since a shared file system may
+// lag.
+run::RunEnding ending_of_task(const std::string& name, const std::string& error) {
   using enum run::RunStatus;
+  if (!error.empty()) return {.reason = error};
   for (const run::RunStatus status : {kComplete, kPaused})
-    if (text == to_string(status)) return {status};
+    if (name == to_string(status)) return {status};
   for (const run::RunStatus status : {kDiverged, kFailed, kInterrupted})
-    if (text == to_string(status)) return {.status = status, .has_closed_file = true};
-  return {.reason = text};
+    if (name == to_string(status)) return {.status = status, .has_closed_file = true};
+  return {.reason = name};
 }
 
 std::string name_of_run(const run::Batch& batch, const run::PlannedRun& one) {
@@ -84,36 +87,39 @@ std::string name_of_run(const run::Batch& batch, const run::PlannedRun& one) {
 class Sweep {
  public:
   /// `parts_of` returns the task, the rule and the labels for an arm, a dict of params and a
-  /// number of clients. It is None if the sweep has no custom code. `study` is null unless it is a
-  /// study's.
-  Sweep(scenarios::SweepRequest sweep, nb::object parts_of, Codes codes,
-        const run::Existing& existing, const run::Study* study) try
+  /// number of clients. It is None if the sweep has no custom code.
+  Sweep(scenarios::SweepRequest sweep, nb::object parts_of, Codes codes, bool retry_failed,
+        bool overwrite, bool keep_outdated)
       : parts_of_(std::move(parts_of)), codes_(std::move(codes)) {
     std::vector<std::string> texts;
     std::vector<SweepPoint> points = run::load_points(sweep, &texts);
     notes_.assign(texts.begin(), texts.end());
     run::require_known_version(sweep.directory, run::Claims::kOfThisProcess);
     run::BatchRequest request{.sweep = std::move(sweep)};
-    request.existing = existing;
+    request.existing = {
+        .retry_failed = retry_failed, .replace_others = overwrite, .keep_outdated = keep_outdated};
     request.plan = [this](auto some, const auto& how) { return plan(std::move(some), how); };
     // check_points() would load data and build learners. Each run validates itself.
     request.check = run::notes_on_graphs;
     request.note = [this](const base::Note& note) { notes_.push_back(note); };
     plan_ = plan_tuned(std::move(points), std::move(request));
-  } catch (const base::InputError& error) {
-    throw for_python(study != nullptr ? study->located(error) : error);
   }
   Sweep(const Sweep&) = delete;
   Sweep& operator=(const Sweep&) = delete;
 
   bool is_tuning() const { return plan_.is_tuning(); }
+  bool tunes_on_local_tests() const {
+    return !plan_.trials.points.empty() &&
+           measure_of(analysis::parse_quantity(plan_.trials.value)).samples ==
+               results::Samples::kLocalTest;
+  }
   const std::vector<base::Note>& notes() const { return notes_; }
   std::vector<std::string> final_notes() const {
     return run::final_notes(plan_, "retry_failed=True");
   }
 
   /// Prepares the folder and the schedule of the current stage.
-  void begin_stage() try {
+  void begin_stage() {
     const std::filesystem::path& path = plan_.request.sweep.directory;
     std::vector<run::PlannedRun>& runs = plan_.stage().runs;
     if (std::ranges::any_of(runs, &run::PlannedRun::will_run)) {
@@ -128,8 +134,6 @@ class Sweep {
                       run::ScheduleOptions{.retry_failed = plan_.request.existing.retry_failed,
                                            .awaits_others = true,
                                            .reads_scenario_files = false});
-  } catch (const base::InputError& error) {
-    throw for_python(error);
   }
   /// Returns the runs to execute now by number, each with the results that it may branch from.
   nb::dict claim_ready(std::size_t slots) {
@@ -142,8 +146,8 @@ class Sweep {
     }
     return claimed;
   }
-  void end(std::size_t i, const std::string& text) {
-    schedule_.value().end(i, ending_of_task(text));
+  void end(std::size_t i, const std::string& status, const std::string& error) {
+    schedule_.value().end(i, ending_of_task(status, error));
   }
   bool is_over() const { return schedule_.value().is_over(); }
   std::size_t elsewhere() const { return schedule_.value().elsewhere(); }
@@ -175,9 +179,7 @@ class Sweep {
     if (folder_) folder_->leave_in_fork();
   }
   /// Moves on after a stage of trials. Returns false if one of them has failed.
-  bool advance() try { return run::advance(plan_); } catch (const base::InputError& error) {
-    throw for_python(error);
-  }
+  bool advance() { return run::advance(plan_); }
 
   nb::list runs() { return runs_of(plan_.stage()); }
   nb::list trials() const { return runs_of(plan_.tried); }
@@ -213,10 +215,8 @@ class Sweep {
     std::set<std::string> lost = varied_keys(points);
     for (SweepPoint* const one : points) {
       SweepPoint& point = *one;
-      nb::dict params;
-      for (const auto& [name, text] : point.scenario.params)
-        params[name.c_str()] = to_python(description::parse_value(text, {}).value());
-      const nb::object parts = parts_of_(point.arm, params, clients(point.scenario));
+      const nb::object parts =
+          parts_of_(point.arm, params_in(point.scenario), clients(point.scenario));
       const Given given{parts[0], parts[1], nb::none(), parts[2]};
       if (!given.task.is_none()) require_model_workload(point);
       put(given, point.scenario);
@@ -239,6 +239,8 @@ class Sweep {
     entry["starts_over"] = one.action == run::Action::kAgain;
     entry["until"] = one.until;
     entry["can_use_gpu"] = run::can_use_gpu(one.scenario);
+    const auto* workload = std::get_if<scenarios::NetworkWorkload>(&one.scenario.workload);
+    entry["has_threaded_kernels"] = workload != nullptr && workload->threads_per_gradient != 1;
     entry["is_script"] = one.scenario.script.has_value();
     entry["keep_phases"] = one.keep_phases;
     return entry;
@@ -270,6 +272,54 @@ class Sweep {
   std::optional<run::Schedule> schedule_;
 };
 
+description::Table table_in(const nb::dict& keys) {
+  return std::get<description::Table>(value_of(keys).data);
+}
+
+// Returns the sweep that Python's arguments describe. Messages name each part after its argument.
+description::Document sweep_of_arguments(const nb::dict& arguments) {
+  description::Document sweep = run::derived_document(table_in(arguments), "");
+  const auto name = [&](description::Value& part, const std::string& source) {
+    set_places(part, {static_cast<int>(sweep.sources.size()), 0, 0});
+    sweep.sources.push_back(source);
+  };
+  for (description::Entry& entry : sweep.root.get<description::Table>()->entries)
+    if (entry.key == "axes") {
+      name(entry.value, "axes");
+    } else if (entry.key == "tune") {
+      name(entry.value.get<description::Table>()->find("axes")->value, "tune");
+    } else if (entry.key == "arms") {
+      for (description::Value& arm : *entry.value.get<description::Array>())
+        name(arm, "arms: " + *find_value(arm, "name")->get<std::string>());
+    }
+  return sweep;
+}
+
+void make_request(scenarios::SweepRequest* place, const std::string& file,
+                  const std::optional<nb::dict>& arguments, const std::optional<nb::dict>& base) {
+  scenarios::SweepRequest sweep{.file = file, .directory = {}, .arms_last = arguments.has_value()};
+  if (arguments) sweep.document = sweep_of_arguments(*arguments);
+  if (base) sweep.base = run::derived_document(table_in(*base), "");
+  new (place) scenarios::SweepRequest(std::move(sweep));
+}
+
+// Adds the caller's folder and overrides, and the keys that a custom model or rule needs.
+scenarios::SweepRequest completed(scenarios::SweepRequest sweep, const std::string& folder,
+                                  const nb::dict& set, const nb::dict& params, bool has_model,
+                                  const Codes& codes) {
+  sweep.directory = folder;
+  sweep.overrides = settings_of(set);
+  sweep.complete_base = [has_model, own = settings_of(params)](const description::Value& base) {
+    auto changes = has_model ? missing_workload(base) : std::vector<std::string>();
+    changes.insert(changes.end(), own.begin(), own.end());
+    return changes;
+  };
+  sweep.complete_point = [codes](const std::string& arm, const description::Value& point) {
+    return code_of(codes, arm).second ? missing_kind(point) : std::vector<std::string>();
+  };
+  return sweep;
+}
+
 }  // namespace
 
 void bind_sweep(nb::module_& module) {
@@ -277,42 +327,20 @@ void bind_sweep(nb::module_& module) {
       .def(nb::init<>())
       .def("add", &run::SweepNotes::add, "note"_a, "run"_a)
       .def("take_variants", &run::SweepNotes::take_variants);
+  nb::class_<scenarios::SweepRequest>(module, "SweepRequest")
+      .def("__init__", make_request, "file"_a, "arguments"_a = nb::none(), "base"_a = nb::none())
+      .def("completed", completed, "folder"_a, "set"_a, "params"_a, "has_model"_a, "codes"_a)
+      .def_prop_ro("folder",
+                   [](const scenarios::SweepRequest& its) { return its.directory.string(); });
   nb::class_<Sweep>(module, "Sweep")
-      .def(
-          "__init__",
-          [](Sweep* place, const std::string& file, std::optional<std::string> text,
-             std::optional<std::string> base_text, const std::string& folder, const nb::dict& set,
-             const nb::dict& params, nb::object parts_of, bool has_model, bool retry_failed,
-             bool overwrite, const run::Study* study, const Codes& codes, bool arms_last,
-             bool keep_outdated, bool is_retimed) {
-            scenarios::SweepRequest sweep{.file = file, .directory = folder};
-            sweep.overrides = settings_of(set);
-            sweep.complete_base = [has_model, own = settings_of(params)](const auto& base) {
-              auto changes = has_model ? given_workload(base.text, base.file.string())
-                                       : std::vector<std::string>();
-              changes.insert(changes.end(), own.begin(), own.end());
-              return changes;
-            };
-            sweep.complete_point = missing_kind;
-            sweep.completes_arm = [codes](const auto& arm) { return code_of(codes, arm).second; };
-            sweep.arms_last = arms_last;
-            sweep.is_retimed = is_retimed;
-            sweep.text = std::move(text);
-            sweep.base_text = std::move(base_text);
-            new (place) Sweep(std::move(sweep), std::move(parts_of), codes,
-                              {.retry_failed = retry_failed,
-                               .replace_others = overwrite,
-                               .keep_outdated = keep_outdated},
-                              study);
-          },
-          "file"_a, "text"_a.none(), "base_text"_a.none(), "folder"_a, "set"_a, "params"_a,
-          "parts_of"_a.none(), "has_model"_a, "retry_failed"_a, "overwrite"_a, "study"_a.none(),
-          "codes"_a, "arms_last"_a = false, "keep_outdated"_a = false, "is_retimed"_a = false)
+      .def(nb::init<scenarios::SweepRequest, nb::object, Codes, bool, bool, bool>(), "sweep"_a,
+           "parts_of"_a.none(), "codes"_a, "retry_failed"_a, "overwrite"_a, "keep_outdated"_a)
       .def_prop_ro("is_tuning", &Sweep::is_tuning)
+      .def_prop_ro("tunes_on_local_tests", &Sweep::tunes_on_local_tests)
       .def("notes", &Sweep::notes)
       .def("begin_stage", &Sweep::begin_stage)
       .def("claim_ready", &Sweep::claim_ready, "slots"_a)
-      .def("end", &Sweep::end, "number"_a, "status"_a)
+      .def("end", &Sweep::end, "number"_a, "status"_a, "error"_a)
       .def("is_over", &Sweep::is_over)
       .def("elsewhere", &Sweep::elsewhere)
       .def("left", &Sweep::left)

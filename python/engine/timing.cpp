@@ -33,12 +33,10 @@ using TaskMaker = std::function<run::Task(const Scenario&)>;
 
 // Calls `ask` with the request's scenario and with what builds its learner, without the GIL.
 void ask_about(const RunRequest& request,
-               const std::function<void(const Scenario&, const TaskMaker&)>& ask) try {
+               const std::function<void(const Scenario&, const TaskMaker&)>& ask) {
   const Scenario scenario = scenario_of(request);
   const nb::gil_scoped_release others;
   ask(scenario, [&](const Scenario& one) { return task_of(one, request.given, "cpu"); });
-} catch (const base::InputError& error) {
-  throw for_python(error);
 }
 
 // Returns the part that all answers have.
@@ -66,10 +64,10 @@ nb::dict validated(const RunRequest& request) {
 }
 
 std::optional<nb::dict> validated_keys(const std::string& file) {
-  std::vector<std::string> notes;
+  std::vector<base::Note> notes;
   const std::optional<Scenario> stored = run::validate_keys_only(file, notes);
   if (!stored) return std::nullopt;
-  return answer_with(notes, to_toml(*stored));
+  return answer_with(texts_of(notes), to_toml(*stored));
 }
 
 nb::dict profiled(const RunRequest& request) {

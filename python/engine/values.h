@@ -11,7 +11,6 @@
 #include <nanobind/nanobind.h>
 
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "base/description/document.h"
@@ -37,10 +36,10 @@ T read_as(const description::Format<T>& format, nb::handle object, const std::st
   description::Report report({""});
   description::Reading reading{report, directory};
   T result;
-  format.read(value_of(object, key), {reading, key}, result);
-  std::vector<base::Problem> problems = report.sorted();
-  for (base::Problem& problem : problems) problem.line = problem.column = 0;  // there is no text
-  if (!problems.empty()) throw base::InputError(std::move(problems));
+  description::Value value = value_of(object, key);
+  set_places(value, description::kNoText);
+  format.read(value, {reading, key}, result);
+  report.throw_if_any();
   return result;
 }
 

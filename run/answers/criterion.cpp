@@ -56,7 +56,8 @@ Tolerance check_criterion(const CriterionOptions& options, const scenarios::Scen
   const std::string usual = has_samples ? "test_accuracy" : "train_loss";
   const std::string& name = options.metric.empty() ? usual : options.metric;
   const analysis::Quantity metric = analysis::parse_quantity(name);
-  if (!has_samples && (is_fraction(metric) || metric.column.find("test") != std::string::npos))
+  if (!has_samples &&
+      (is_fraction(metric) || measure_of(metric).samples != results::Samples::kOther))
     options.reject("metric", "a quadratic objective has no " + name, "use train_loss instead");
   if (!options.goal.empty() && options.goal != "highest" && options.goal != "lowest")
     options.reject("goal", fmt::format("found \"{}\"", options.goal),

@@ -1,7 +1,7 @@
 // Successive halving (scenarios/config/halving.h): decides how far each trial run trains in each
 // stage.
 //
-//   scenarios::Trials trials = scenarios::load_trials(sweep, folder);
+//   scenarios::Trials trials = scenarios::load_trials({sweep, folder});
 //   Batch batch = plan_batch(trials.points, {});
 //   while (set_goals(trials, reports(batch))) {
 //     batch = plan_batch(trials.points, {});

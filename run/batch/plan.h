@@ -1,6 +1,6 @@
 // Plans the runs for the points of a sweep, and reports the state of each point.
 //
-//   Batch batch = plan_batch(load_sweep(file, folder), {.retry_failed = false});
+//   Batch batch = plan_batch(load_sweep({file, folder}), {.retry_failed = false});
 //   check_points(batch);
 //   run_batch(batch, …);
 //   for (const PointReport& point : reports(batch)) …

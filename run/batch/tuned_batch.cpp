@@ -137,7 +137,7 @@ std::string note_on_kept_numerics(const Batch& batch) {
 
 std::vector<scenarios::SweepPoint> load_points(const scenarios::SweepRequest& sweep,
                                                std::vector<std::string>* notes) {
-  if (sweep.text) return scenarios::load_sweep(sweep, notes);
+  if (sweep.document) return scenarios::load_sweep(sweep, notes);
   const std::string file = sweep.file.string();
   if (is_result_file(file))
     base::refuse_file(file, "is a result, not a sweep",
@@ -160,7 +160,7 @@ TunedBatch plan_tuned(std::vector<scenarios::SweepPoint> points, BatchRequest re
     plan.batch = checked_plan(std::move(points), sweep.directory, plan.request);
     return plan;
   }
-  require_number(plan.trials, sweep.file.string());
+  require_number(plan.trials);
   require_own_tuning(sweep.directory);
   plan.tried = checked_plan(plan.trials.points, plan.trials.directory, plan.request);
   has_next_stage(plan, plan.request.existing);

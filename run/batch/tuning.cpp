@@ -149,8 +149,8 @@ std::vector<std::string> Tuned::at_border() const {
   return keys;
 }
 
-void require_number(const scenarios::Trials& trials, const std::string& sweep) {
-  if (runs_script(trials) && !trials.halving.has_stages()) return;
+void require_number(const scenarios::Trials& trials) {
+  if (trials.points.empty() || (runs_script(trials) && !trials.halving.has_stages())) return;
   try {
     const analysis::Quantity quantity = analysis::parse_quantity(trials.value);
     if (trials.halving.has_stages() && !is_known_during_run(quantity))
@@ -161,11 +161,25 @@ void require_number(const scenarios::Trials& trials, const std::string& sweep) {
   } catch (const base::InputError& error) {
     std::vector<base::Problem> problems = error.problems();
     for (base::Problem& problem : problems) {
-      problem.file = sweep;
+      problem.file = trials.place.file;
       problem.key = trials.highest ? "tune.highest" : "tune.lowest";
       problem.what = fmt::format("\"{}\": {}", trials.value, problem.what);
     }
     throw base::InputError(std::move(problems));
+  }
+  if (measure_of(analysis::parse_quantity(trials.value)).samples == results::Samples::kOther)
+    return;
+  for (const SweepPoint& point : trials.points) {
+    const auto* workload = std::get_if<scenarios::NetworkWorkload>(&point.scenario.workload);
+    if (point.scenario.script || (workload != nullptr && workload->validation_samples > 0))
+      continue;
+    base::Problem problem = trials.place;
+    problem.what = workload != nullptr ? "trial runs would be compared on the test samples"
+                                       : "a quadratic objective has no " + trials.value;
+    problem.allowed = workload != nullptr
+                          ? "add set = { workload.validation_samples = 1000 } to [tune]"
+                          : "add lowest = \"train_loss\" to [tune]";
+    throw base::InputError(problem);
   }
 }
 

@@ -1,11 +1,11 @@
 // Selects the best hyperparameter values for each point of a sweep from its trial runs.
 //
-//   const scenarios::Trials trials = scenarios::load_trials(sweep, folder);
+//   const scenarios::Trials trials = scenarios::load_trials({sweep, folder});
 //   Batch batch = plan_batch(trials.points, {});
 //   run_batch(batch, …);
 //   const std::vector<Tuned> tuned = best_values(reports(batch), trials);
 //   write_tuning(tuned, folder);                         // folder/tuning.json, for tables
-//   scenarios::load_sweep(sweep, folder, choices(tuned));
+//   scenarios::load_sweep({sweep, folder, choices(tuned)});
 //
 // Candidates are ranked by the metric's mean over seeds, and one with a diverged run is never
 // selected. Errors: InputError if that eliminates all candidates of a point, or if a result lacks
@@ -42,8 +42,8 @@ struct Tuned {
 std::string text_of(const std::vector<description::Change>& values);
 
 /// Throws InputError if the metric is unknown, or if halving is used and the metric is available
-/// only at the end of a run.
-void require_number(const scenarios::Trials& trials, const std::string& sweep);
+/// only at the end of a run, or if the trials would be compared on the test samples.
+void require_number(const scenarios::Trials& trials);
 
 /// Selects the best candidates. `points` has one report per point of `trials`, in the same order.
 std::vector<Tuned> best_values(const std::vector<PointReport>& points,

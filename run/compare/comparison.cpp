@@ -15,30 +15,16 @@
 #include "analysis/latex_text.h"
 #include "analysis/svg.h"
 #include "base/joined.h"
-#include "base/printable.h"
 #include "base/quantity.h"
 #include "run/answers/answer_files.h"
-#include "run/batch/shared_folder.h"
 #include "run/compare/search.h"
-#include "scenarios/schema/secrets.h"
 
 namespace consim::run {
 namespace {
 
 namespace fs = std::filesystem;
-using Lines = std::vector<std::string>;
 
-struct AnswerFile {
-  const char* name;
-  std::string_view mark;
-};
-constexpr AnswerFile kScenarioFile{
-    "recommended.toml",
-    "# Written by consim compare, which replaces this file. To change it, make a copy.\n"},
-    kLatexFile{"comparison.tex", "% Written by consim compare. It needs \\usepackage{booktabs}.\n"},
-    kChartFile{"comparison.svg", "<!-- Written by consim compare. -->\n"},
-    kJsonFile{"comparison.json", "{\n  \"summary\":"};
-constexpr std::array kAnswerFiles = {kJsonFile, kScenarioFile, kLatexFile, kChartFile};
+constexpr Author kComparison{"compare", "comparison"};
 constexpr std::array kStatusNames = {
     "winner", "tie", "behind", "ruled out", "misses the target", "diverges", "exceeds the budget"};
 
@@ -84,9 +70,7 @@ class ComparisonWriter {
     add_notes_of_runs(caveats);
     caveats.insert(caveats.end(), answer_.notes.begin(), answer_.notes.end());
     const auto [runs, lengths] = trials_.effort();
-    const std::string& column = answer_.metric.column;
-    const bool is_held_out =
-        column.find("test") != std::string::npos && !column.starts_with("local_");
+    const bool is_held_out = measure_of(answer_.metric).samples == results::Samples::kTest;
     const std::int64_t held_out = is_held_out ? trials_.validation_samples() : 0;
     if (held_out > 0 && is_fraction(answer_.metric) &&
         static_cast<double>(held_out) * answer_.tolerance < 3)
@@ -348,55 +332,23 @@ class ComparisonWriter {
   const MethodAnswer& best_;
 };
 
-std::string as_lines(const Lines& sentences, const char* start = "") {
-  std::string text;
-  for (const std::string& sentence : sentences) text += start + base::printable(sentence) + '\n';
-  return text;
-}
-
 }  // namespace
 
 ComparisonReport compare_methods(const ComparisonDesign& design, const fs::path& folder,
                                  const ExecuteTrials& execute) {
-  for (const AnswerFile& file : kAnswerFiles)
-    require_own(folder / file.name, file.mark, "a comparison");
-  if (std::error_code absent; fs::equivalent(folder / kScenarioFile.name, design.file, absent))
-    base::refuse_file(design.file, "would be replaced by this comparison", "choose another folder");
+  for (const char* name :
+       {"comparison.json", "recommended.toml", "comparison.tex", "comparison.svg"})
+    require_own(folder / name, kComparison, design.file);
   ComparisonTrials trials(design, folder, execute);
   const ComparisonAnswer answer = search_methods(design, trials);
   const ComparisonWriter writer(design, trials, answer);
   const MethodAnswer& best = answer.methods.front();
-  const auto write = [&](const AnswerFile& file, const std::string& text) {
-    replace_file(folder / file.name, std::string(file.mark) + text);
-  };
-  write(
-      kScenarioFile,
-      as_lines(writer.summary(), "# ") +
-          to_toml(without_secrets(as_single_run(trials.scenario_of(best.method, *best.measured)))));
-  write(kLatexFile, writer.latex());
-  write(kChartFile, draw(writer.figure()));
-  replace_file(folder / kJsonFile.name, writer.json());
-  std::vector<Lines> table = writer.table();
-  for (std::string& heading : table.front()) heading = base::printable(heading);
-  return {fmt::format("{}\n{}\n{}", as_lines(writer.summary()), analysis::aligned(table),
-                      as_lines(writer.caveats())),
-          writer.json()};
-}
-
-base::InputError located(const base::InputError& error, const ComparisonDesign& design,
-                         const std::string& method) {
-  base::AllProblems problems;
-  for (base::Problem problem : error.problems()) {
-    if (const fs::path name = fs::path(problem.file).filename();
-        name == "trial.toml" || name == "trials.toml") {
-      problem.file = design.file;
-      problem.line = problem.column = 0;
-      if (problem.what.find(" (in ") == std::string::npos)
-        problem.what += fmt::format(" (in {})", method);
-    }
-    problems.add(problem);
-  }
-  return base::InputError(problems.all());
+  write_own(folder / "recommended.toml", kComparison,
+            recommendation(writer.summary(), trials.scenario_of(best.method, *best.measured)));
+  write_own(folder / "comparison.tex", kComparison, writer.latex());
+  write_own(folder / "comparison.svg", kComparison, draw(writer.figure()));
+  write_own(folder / "comparison.json", kComparison, writer.json());
+  return {answer_text(writer.summary(), writer.table(), writer.caveats()), writer.json()};
 }
 
 }  // namespace consim::run

@@ -18,7 +18,6 @@
 #include <filesystem>
 #include <string>
 
-#include "base/errors.h"
 #include "run/compare/design.h"
 #include "run/compare/trials.h"
 
@@ -31,9 +30,5 @@ struct ComparisonReport {
 
 ComparisonReport compare_methods(const ComparisonDesign& design,
                                  const std::filesystem::path& folder, const ExecuteTrials& execute);
-
-/// Attributes the problems of a trial's generated texts to the user's scenario and the method.
-base::InputError located(const base::InputError& error, const ComparisonDesign& design,
-                         const std::string& method);
 
 }  // namespace consim::run

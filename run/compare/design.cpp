@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <numeric>
 #include <utility>
 #include <variant>
 
@@ -12,14 +11,18 @@
 #include "base/description/document.h"
 #include "base/errors.h"
 #include "base/joined.h"
+#include "run/answers/answer_files.h"
 #include "run/assembly/phases.h"
 #include "scenarios/loading/examples.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/schema/scenario_schema.h"
 #include "scenarios/schema/sweep_schema.h"
 
 namespace consim::run {
 namespace {
 
+using description::Affects;
+using description::Table;
 using scenarios::AlgorithmConfig;
 using scenarios::Scenario;
 
@@ -27,22 +30,28 @@ constexpr std::int64_t kMaxSearchSeeds = 250;
 constexpr std::uint64_t kFirstFreshSeed = 1000;  // above the scenario's, as in a study
 constexpr int kRateDoublings = 6;
 
-std::vector<std::uint64_t> seeds_from(std::uint64_t first, std::int64_t count) {
-  std::vector<std::uint64_t> seeds(static_cast<std::size_t>(count));
-  std::iota(seeds.begin(), seeds.end(), first);
-  return seeds;
-}
-
 Scenario without_output(Scenario scenario) {
   scenario.output.path.reset();
   return scenario;
 }
 
+Table cluster_keys(const scenarios::ClusterConfig& cluster) {
+  return std::get<Table>(scenarios::cluster_format().write(cluster).data);
+}
+
+bool changes_entry(const Table& table, const Table& defaults, Affects affects) {
+  return std::ranges::any_of(table.entries, [&](const description::Entry& own) {
+    const description::Entry* usual = defaults.find(own.key);
+    if (usual == nullptr) return own.affects == affects;
+    const Table *inner = own.value.get<Table>(), *usual_inner = usual->value.get<Table>();
+    if (own.affects == Affects::kTrainingAndTime && inner != nullptr && usual_inner != nullptr)
+      return changes_entry(*inner, *usual_inner, affects);
+    return own.affects == affects && print_value(own.value) != print_value(usual->value);
+  });
+}
+
 Coupling coupling_of(const Scenario& scenario) {
-  const scenarios::ClusterConfig& cluster = scenario.cluster;
-  bool depends_on_time = !std::holds_alternative<sim::NoOutages>(cluster.outages) ||
-                         !std::holds_alternative<sim::AllMembers>(cluster.members) ||
-                         cluster.network.loss.probability > 0 || cluster.client_speeds;
+  bool depends_on_time = changes_key(scenario.cluster, Affects::kTrainingAndTime);
   for (std::size_t i = 0; i < phases_run(scenario); ++i) {
     const AlgorithmConfig& algorithm = algorithm_of(scenario, i);
     sim::Variables variables;
@@ -135,10 +144,11 @@ Method built_in(const Scenario& base, std::string name, const AlgorithmConfig& a
 void read_sweep_or_scenario(scenarios::SweepRequest& sweep) {
   const scenarios::NamedText source = scenarios::named_text(sweep.file.string());
   sweep.file = source.file;
-  sweep.text = source.text;
-  if (find_value(description::parse_document(source.text, source.file.string()), "base")) return;
-  sweep.base_text = source.text;
-  sweep.text = "base = " + description::print_value({source.file.filename().string(), {}});
+  sweep.document = {description::parse_document(source.text, source.file.string()),
+                    {source.file.string()}};
+  if (find_value(sweep.document->root, "base") != nullptr) return;
+  sweep.base = sweep.document;
+  sweep.document->root.data = Table{{{"base", {source.file.filename().string(), {}}, {}}}};
 }
 
 bool has_method(const std::vector<Method>& methods, const std::string& name) {
@@ -147,27 +157,41 @@ bool has_method(const std::vector<Method>& methods, const std::string& name) {
 
 }  // namespace
 
+bool changes_key(const scenarios::ClusterConfig& cluster, Affects affects) {
+  return changes_entry(cluster_keys(cluster), cluster_keys({}), affects);
+}
+
+scenarios::ClusterConfig any_cluster(const scenarios::ClusterConfig& real) {
+  Table keys = cluster_keys(real);
+  std::erase_if(keys.entries, [](const auto& key) { return key.affects != Affects::kTraining; });
+  description::Report report({"cluster"});
+  description::Reading reading{report, {}};
+  scenarios::ClusterConfig cluster;
+  scenarios::cluster_format().read(as_given({std::move(keys), {}}), {reading, ""}, cluster);
+  report.throw_if_any();
+  return cluster;
+}
+
 GivenMethods load_methods(scenarios::SweepRequest sweep) {
-  using description::Table;
   sweep.directory = ".";  // for the points' results, which aren't used
-  if (!sweep.text) read_sweep_or_scenario(sweep);
-  const std::string file = sweep.file.string();
-  const scenarios::SweepText parsed = scenarios::parse_sweep(*sweep.text, file);
+  if (!sweep.document) read_sweep_or_scenario(sweep);
+  const std::string file = sweep.document->sources[0];
+  const scenarios::SweepText parsed = scenarios::parse_sweep(*sweep.document);
   if (parsed.tuning)
     base::refuse_file(file, "has a table [tune], but a comparison tunes the learning rate itself",
                       "remove it; to try other hyperparameters, give an arm axes");
-  GivenMethods given{(sweep.file.parent_path() / parsed.base).string(), {}, {}};
+  const std::string base_file = (sweep.file.parent_path() / parsed.base).string();
+  GivenMethods given{sweep.base ? sweep.base->sources[0] : base_file, {}, {}};
   for (const scenarios::SweepPoint& point : scenarios::load_sweep(sweep, &given.notes)) {
     if (point.name != point.name_without_seed && !point.name_without_seed.empty())
       base::refuse_file(file, "varies the seed, but a comparison chooses its own seeds",
                         "remove that axis, and use the option seeds");
     if (!point.name_without_seed.empty())
-      given.methods.push_back({point.name, without_output(point.scenario)});
+      given.methods.push_back(
+          {.name = point.name, .scenario = without_output(point.scenario), .arm = point.arm});
   }
-  Table plain = std::get<Table>(description::parse_document(*sweep.text, file).data);
-  std::erase_if(plain.entries,
+  std::erase_if(sweep.document->root.get<Table>()->entries,
                 [](const auto& one) { return one.key == "arms" || one.key == "axes"; });
-  sweep.text = print_document(plain);
   given.base = without_output(scenarios::load_sweep(sweep).front().scenario);
   return given;
 }
@@ -247,7 +271,7 @@ std::vector<Method> default_methods(const ComparisonDesign& design, const GivenL
     if (has_method(design.methods, method.name)) return true;
     try {
       check_method(method, design.base);
-      check_gossip(scenarios::parse_scenario(to_toml(method.scenario), {}));
+      check_gossip(read_keys(all_keys(method.scenario)));
       method.coupling = coupling_of(method.scenario);
       return false;
     } catch (const base::InputError& error) {

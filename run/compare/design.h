@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "base/description/document.h"
 #include "base/quantity.h"
 #include "base/time.h"
 #include "run/answers/criterion.h"
@@ -45,6 +46,11 @@ enum class Coupling : std::uint8_t {
   kBoth,            ///< as with consensus control, whose time only a training can tell
 };
 
+/// Returns whether the cluster changes a key that has this declaration from its default.
+bool changes_key(const scenarios::ClusterConfig& cluster, description::Affects affects);
+/// Returns the default cluster with the keys that a training depends on under Coupling::kNone.
+scenarios::ClusterConfig any_cluster(const scenarios::ClusterConfig& real);
+
 struct Method {
   std::string name;
   scenarios::Scenario scenario;
@@ -52,10 +58,11 @@ struct Method {
   bool has_own_optimizer = false, has_own_loss = false;
   Coupling coupling = Coupling::kNone;  ///< set by design_comparison()
   bool is_built_in = false;
+  std::string arm = {};  ///< the arm of the caller's sweep that it comes from, if any
 };
 
 struct GivenMethods {
-  std::string file;  ///< names the scenario in messages
+  std::string file;  ///< names the scenario in messages; empty if it has no file
   scenarios::Scenario base;
   std::vector<Method> methods;
   std::vector<std::string> notes = {};  ///< from loading them

@@ -162,7 +162,7 @@ class MethodSearch {
     const results::ResultFile first = trials_.search_result(baseline_, steps, reference_.rate);
     require(!analysis::stays_at_chance(first), "stays at chance accuracy");
     for (const Method& method : design_.methods)
-      if (method.has_own_loss && answer_.metric.column.find("loss") != std::string::npos)
+      if (method.has_own_loss && measure_of(answer_.metric).score == results::Score::kLoss)
         design_.options.reject("metric",
                                fmt::format("{} has its own loss, so its {} isn't comparable",
                                            method.name, answer_.metric.column),

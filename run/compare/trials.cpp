@@ -10,7 +10,6 @@
 #include "base/description/document.h"
 #include "base/errors.h"
 #include "base/hash.h"
-#include "base/joined.h"
 #include "base/option_names.h"
 #include "run/answers/answer_files.h"
 #include "run/assembly/assemble.h"
@@ -60,23 +59,13 @@ description::Table take_common(std::vector<description::Table>& documents) {
   return common;
 }
 
-// Keeps what a synchronous training depends on.
-scenarios::ClusterConfig any_cluster(const scenarios::ClusterConfig& real) {
-  scenarios::ClusterConfig cluster;
-  cluster.attackers = real.attackers;
-  cluster.clients = real.clients;
-  cluster.client_state = real.client_state;
-  cluster.participants = real.participants;
-  return cluster;
-}
-
 // It only saves timing-only runs in the search. The answer's times have all fresh seeds.
+// A step time is random by its value, not by its key.
 bool has_random_times(const Method& method) {
   const scenarios::ClusterConfig& cluster = method.scenario.cluster;
   return method.coupling != Coupling::kNone || draws_graphs(method.scenario) ||
-         !std::holds_alternative<sim::Constant>(cluster.jitter) ||
-         (cluster.step_time && !std::holds_alternative<sim::Constant>(cluster.step_time->spread)) ||
-         !std::holds_alternative<sim::NoStragglers>(cluster.stragglers);
+         changes_key(cluster, description::Affects::kRandomTime) ||
+         (cluster.step_time && !std::holds_alternative<sim::Constant>(cluster.step_time->spread));
 }
 
 std::string rate_label(double rate) {
@@ -92,9 +81,11 @@ ResultFile read_trial(const fs::path& path) {
   };
   if (!fs::exists(path)) refuse("this run couldn't start");
   ResultFile file = results::read_result(path, results::Contents::kWithoutEvents);
-  const std::string outcome = analysis::outcome_of(file.summary), &reason = file.summary.reason;
-  if (outcome != "diverged" && !(outcome.empty() && reason.empty()))
-    refuse(fmt::format("this run has ended early ({})", reason.empty() ? outcome : reason));
+  const std::string& reason = file.summary.reason;
+  if (file.summary.status != results::Status::kDiverged &&
+      !(file.summary.is_complete() && reason.empty()))
+    refuse(fmt::format("this run has ended early ({})",
+                       reason.empty() ? status_text(file.summary) : reason));
   return file;
 }
 
@@ -199,7 +190,9 @@ Scenario ComparisonTrials::scenario_for(const Method& method, Purpose purpose,
   if (purpose == Purpose::kTiming) return scenario;
   run.evaluate_every_epochs = 0;
   run.evaluate_every_steps = purpose == Purpose::kTest ? interval : trial.steps;
-  if (!design_.options.metric.starts_with("local_"))
+  if (const std::string& metric = design_.options.metric;
+      metric.empty() ||
+      measure_of(analysis::parse_quantity(metric)).samples != results::Samples::kLocalTest)
     run.evaluate_local_models = sim::LocalModels::kNever;
   return scenario;
 }
@@ -211,17 +204,16 @@ std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpos
   const fs::path directory =
       folder_ / (is_shared ? "trainings"
                            : "cluster-" + short_hash(scenarios::value_of(design_.base, "cluster")));
-  TrialSweep next{{.file = directory / "trials.toml", .directory = directory}, method.name, {}};
+  TrialSweep next{
+      {.file = directory / "trials.toml", .directory = directory}, method.name, method.arm};
   next.sweep.is_retimed = is_shared;
-  next.is_built_in = method.is_built_in;
   next.is_timing = purpose == Purpose::kTiming;
   std::vector<description::Table> documents;
   for (const Trial& trial : trials)
-    documents.push_back(std::get<description::Table>(
-        description::parse_document(short_toml(scenario_for(method, purpose, trial)), "").data));
-  next.sweep.base_text = print_document(take_common(documents));
-  std::string text =
-      fmt::format("base = \"trial.toml\"\naxes.seed = [{}]\n", base::joined(seeds, ", "));
+    documents.push_back(few_keys(scenario_for(method, purpose, trial)));
+  const std::string source = (design_.file.empty() ? "" : design_.file + ": ") + method.name;
+  next.sweep.base = derived_document(take_common(documents), source);
+  description::Array arms;
   std::vector<fs::path> paths;
   bool is_new = false;
   for (const Trial& trial : trials) {
@@ -232,16 +224,14 @@ std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpos
                                               purpose == Purpose::kTest ? "-test" : "");
     const std::string& arm =
         next.arms.emplace_back(fmt::format("{}-{}-{}", file_prefix(method.name), length, end));
-    text += fmt::format("[[arms]]\nname = \"{}\"\n", arm);
-    for (const description::Entry& entry : documents[next.arms.size() - 1].entries)
-      text += fmt::format("set.{} = {}\n", entry.key, print_value(entry.value));
+    arms.push_back(arm_table(arm, documents[arms.size()]));
     for (const std::uint64_t seed : seeds) {
       paths.push_back(directory / fmt::format("{},seed={}.h5", arm, seed));
       is_new |= trained_steps_.emplace(paths.back(), purpose == Purpose::kTiming ? 0 : trial.steps)
                     .second;
     }
   }
-  next.sweep.text = std::move(text);
+  next.sweep.document = derived_document(sweep_table("trial.toml", seeds, std::move(arms)), source);
   if (is_new) execute_(next);
   return paths;
 }
@@ -256,13 +246,12 @@ std::pair<std::size_t, double> ComparisonTrials::effort() const {
 }
 
 double ComparisonTrials::value_of(const ResultFile& file) {
-  if (!analysis::outcome_of(file.summary).empty()) return results::kNone;
+  if (!file.summary.is_complete()) return results::kNone;
   if (criterion_.metric.column.empty()) {
     criterion_ = criterion_of(design_.options, &file);
     const analysis::Quantity& metric = criterion_.metric;
     if ((metric.group != "evaluations" && metric.group != "metrics") || metric.within ||
-        metric.how != analysis::Reduction::kLast || metric.column.starts_with("simulated_time") ||
-        is_bytes(metric))
+        metric.how != analysis::Reduction::kLast || measure_of(metric).units != "1")
       design_.options.reject("metric", fmt::format("found \"{}\"", design_.options.metric),
                              "expected the quality of the final model, such as test_accuracy");
   }

@@ -29,10 +29,10 @@ namespace consim::run {
 
 struct TrialSweep {
   scenarios::SweepRequest sweep;  ///< needs no files
-  std::string method;             ///< the name of the method that all its arms run
-  std::vector<std::string> arms;
-  bool is_built_in = false;  ///< the method has none of the caller's code, whatever its name
-  bool is_timing = false;    ///< its runs are quick, and the answer has those notes that matter
+  std::string method;             ///< the name of the method that all its points run
+  std::string arm;                ///< Method::arm, whose custom code they all run
+  std::vector<std::string> arms = {};
+  bool is_timing = false;  ///< its runs are quick, and the answer has those notes that matter
 };
 /// Executes a sweep to its end.
 using ExecuteTrials = std::function<void(const TrialSweep&)>;

@@ -86,7 +86,7 @@ std::string note_of_copy(const ComparedRun& kept, const ComparedRun& other) {
     return fmt::format("{} is given twice: counted once", second.string());
   if (!is_finished(other) && !same_results(kept, other))
     return fmt::format("{} is the same run as {}, but {}: left out", second.string(),
-                       first.string(), analysis::outcome_of(other.file.summary));
+                       first.string(), status_text(other.file.summary));
   return fmt::format("{} and {} are the same run: counted once", first.string(), second.string());
 }
 
@@ -299,7 +299,7 @@ void note_overshoot(const std::vector<ComparedRun>& runs, bool is_time,
   for (const ComparedRun& run : runs) {
     const sim::StopWhen& stop = run.scenario.run.stop_when;
     const std::optional<double> used = quantity_of(run.file, spent);
-    if (!used || !analysis::outcome_of(run.file.summary).empty()) continue;
+    if (!used || !run.file.summary.is_complete()) continue;
     if (is_time && stop.simulated_time)
       budgets[base::seconds(*stop.simulated_time)].emplace(*used, stem_of(run));
     if (!is_time && stop.bytes_sent)

@@ -117,9 +117,9 @@ void note_caveats(const std::vector<ComparedRun>& runs, const analysis::RunChart
                   const Notify& note) {
   std::vector<std::string> open;
   for (const ComparedRun& run : runs)
-    if (!analysis::outcome_of(run.file.summary).empty())
-      open.push_back(fmt::format("{} ({})", run.file.summary.path.string(),
-                                 analysis::outcome_of(run.file.summary)));
+    if (!run.file.summary.is_complete())
+      open.push_back(
+          fmt::format("{} ({})", run.file.summary.path.string(), status_text(run.file.summary)));
   if (!open.empty())
     note(fmt::format("{} of {} {} complete, such as {}", open.size(),
                      analysis::count_text(runs.size(), "run"),

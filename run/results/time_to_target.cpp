@@ -57,15 +57,17 @@ std::vector<std::string> time_to_target_notes(const std::vector<ComparedRun>& ru
                     analysis::count_text(runs.size(), "run")));
   const auto* goal = value.within ? std::get_if<analysis::Goal>(&*value.within) : nullptr;
   const auto lacks_local = [&](const ComparedRun& run) { return !has_values(run, goal->column); };
-  if (goal != nullptr && goal->column.starts_with("local_test_accuracy") &&
+  const results::Measure target =
+      measure_of(Quantity{.column = goal != nullptr ? goal->column : ""});
+  const bool is_local = target.samples == results::Samples::kLocalTest;
+  if (is_local && target.score == results::Score::kFraction &&
       std::ranges::any_of(runs, lacks_local))
     notes.push_back(
         fmt::format("{}: some evaluations lack the local models, which may have reached the target "
                     "earlier; set "
                     "run.evaluate_local_models = \"always\"",
                     label_of(value)));
-  if (goal == nullptr || value.column != "simulated_time" || goal->group == "steps" ||
-      goal->column.starts_with("local_"))
+  if (goal == nullptr || value.column != "simulated_time" || goal->group == "steps" || is_local)
     return notes;
   Quantity averaged = value, local = value;
   averaged.group = "evaluations";

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <ranges>
 #include <span>
@@ -26,25 +27,30 @@ using results::kNone;
 using results::ResultFile;
 using Paths = std::span<const fs::path>;
 
-constexpr const char *kDiverged = "diverged", *kMissed = "missed the target";
-
-bool is_defeat(const std::string& status) { return status == kDiverged || status == kMissed; }
+bool is_defeat(ArmStatus status) {
+  return status == ArmStatus::kDiverged || status == ArmStatus::kMissedTarget;
+}
 
 std::optional<ResultFile> read_if_present(const fs::path& path) {
   if (!fs::exists(path)) return std::nullopt;
   return results::read_result(path, results::Contents::kWithoutEvents);
 }
 
-// Returns why a run can't be compared, or "".
-std::string status_of(const std::optional<ResultFile>& file) {
-  if (!file) return "not run";
-  const std::string outcome = analysis::outcome_of(file->summary);
-  return outcome.empty() && !file->summary.reason.empty() ? "stopped early" : outcome;
+ArmStatus status_of(const std::optional<ResultFile>& file) {
+  using enum ArmStatus;
+  if (!file) return kNotRun;
+  const results::ResultSummary& run = file->summary;
+  if (run.is_complete()) return run.reason.empty() ? kComplete : kStoppedEarly;
+  if (run.killed()) return kKilled;
+  if (run.status == results::Status::kRunning) return kRunning;
+  if (run.status == results::Status::kInterrupted) return kInterrupted;
+  return run.status == results::Status::kDiverged ? kDiverged : kFailed;
 }
 
 std::optional<ResultFile> first_complete(Paths paths) {
   for (const fs::path& path : paths)
-    if (std::optional<ResultFile> file = read_if_present(path); status_of(file).empty())
+    if (std::optional<ResultFile> file = read_if_present(path);
+        status_of(file) == ArmStatus::kComplete)
       return file;
   return std::nullopt;
 }
@@ -111,23 +117,24 @@ struct ArmReader {
   // Reads one arm, a file at a time. The means cover the seeds that `baseline` has a value for, or
   // without a baseline those that are complete.
   StudyArm read(Paths paths, const StudyArm* baseline, std::optional<std::size_t> phase = {}) {
+    using enum ArmStatus;
     const std::string stem = paths.front().stem().string();
     StudyArm arm{.name = stem.substr(0, stem.rfind(",seed=")), .first_result = paths.front()};
     std::vector<StudyArm> runs;
     for (const fs::path& path : paths) {
       const bool counts = baseline == nullptr || std::isfinite(baseline->values[arm.values.size()]);
       const std::optional<ResultFile> file = read_if_present(path);
-      std::string status = status_of(file);
-      StudyArm run = status.empty() ? measure(*file, phase) : StudyArm{};
-      if (status.empty() && !std::isfinite(run.value))
-        status = target_of(metric) ? kMissed : "no value";
-      if (status.empty() && run.rounds == 0) {  // its period is longer than the phase
-        status = "never gossiped";
+      ArmStatus status = status_of(file);
+      StudyArm run = status == kComplete ? measure(*file, phase) : StudyArm{};
+      if (status == kComplete && !std::isfinite(run.value))
+        status = target_of(metric) ? kMissedTarget : kNoValue;
+      if (status == kComplete && run.rounds == 0) {
+        status = kNeverGossiped;
         run = {};
       }
       arm.values.push_back(run.value);
-      if (counts && (status.empty() || baseline != nullptr)) runs.push_back(run);
-      if (!counts || status.empty() || is_defeat(arm.status)) continue;
+      if (counts && (status == kComplete || baseline != nullptr)) runs.push_back(run);
+      if (!counts || status == kComplete || is_defeat(arm.status)) continue;
       arm.status = status;
       arm.reason = file ? file->summary.reason : "";
     }
@@ -167,7 +174,7 @@ std::string seeds_text(const std::vector<std::uint64_t>& seeds) {
 
 // Adds a sentence for each kind of fault. Returns false if the baseline is no basis for advice.
 bool check_baseline(const StudyDesign& design, Paths paths, const std::vector<std::uint64_t>& seeds,
-                    const StudyArm& arm, std::vector<std::string>& problems) {
+                    const StudyArm& arm, bool is_ddp, std::vector<std::string>& problems) {
   const bool is_quadratic =
       std::holds_alternative<models::QuadraticConfig>(design.baseline.workload);
   std::vector<std::uint64_t> incomplete, at_chance, stuck, spiking;
@@ -191,15 +198,15 @@ bool check_baseline(const StudyDesign& design, Paths paths, const std::vector<st
   const auto add = [&](const std::vector<std::uint64_t>& some, const std::string& fault,
                        const std::string& advice) {
     if (!some.empty())
-      problems.push_back(fmt::format("{} {} with {}{}.",
-                                     arm.name == "all-reduce" ? "The all-reduce baseline" : "DDP",
+      problems.push_back(fmt::format("{} {} with {}{}.", is_ddp ? "DDP" : "The all-reduce baseline",
                                      fault, seeds_text(some), advice));
   };
-  if (arm.status == kDiverged)
+  if (arm.status == ArmStatus::kDiverged)
     add(incomplete, "diverges", "; lower the learning rate, or add a warm-up");
   else
     add(incomplete, "is incomplete",
-        fmt::format(" ({}{}{})", arm.status, arm.reason.empty() ? "" : ": ", arm.reason));
+        fmt::format(" ({}{}{})", to_string(arm.status), arm.reason.empty() ? "" : ": ",
+                    arm.reason));
   add(at_chance, "stays at chance accuracy", "; check the learning rate and the data");
   add(stuck, "doesn't lower its training loss", "; check the learning rate and the data");
   if (spike)
@@ -217,7 +224,7 @@ void compare_with_ddp(const StudyDesign& design, StudyAnswer& answer) {
   const bool differs = !design.ddp_differences.empty();  // otherwise only its rounding does
   answer.is_ddp_usable = std::isfinite(ddp.value) && !(differs && ddp.verdict == Verdict::kHarmful);
   answer.is_ddp_better = differs && answer.gain_of(ddp) > answer.tolerance;
-  if (!answer.is_ddp_better || !answer.baseline.status.empty()) return;
+  if (!answer.is_ddp_better || !answer.baseline.is_complete()) return;
   for (PhaseAnswer& phase : answer.phases) {
     std::vector<StudyArm> again = phase.arms;
     judge(again, ddp, answer);
@@ -227,20 +234,20 @@ void compare_with_ddp(const StudyDesign& design, StudyAnswer& answer) {
 }
 
 // Returns whether the fresh seeds speak against the schedule. Merely being undecided doesn't.
-bool has_failed(const Confirmation& fresh, const StudyAnswer& answer, const StudyArm& fallback) {
-  const StudyArm &own = fresh.schedule, &rival = fresh.baseline;
-  return !own.status.empty() || -answer.gain_of(own) > answer.tolerance ||
+bool has_failed(const Confirmation& fresh, const StudyAnswer& answer) {
+  const StudyArm &own = fresh.schedule, &rival = fresh.baseline, &fallback = answer.recommended();
+  return !own.is_complete() || -answer.gain_of(own) > answer.tolerance ||
          own.simulated_seconds >= rival.simulated_seconds ||
          own.first_seconds >= rival.first_seconds ||
-         (fallback.name != rival.name && own.simulated_seconds >= fallback.simulated_seconds);
+         (&fallback != &answer.ddp() && own.simulated_seconds >= fallback.simulated_seconds);
 }
 
 std::string samples_of(const analysis::Quantity& metric, const StudyDesign& design) {
   const auto* workload = std::get_if<scenarios::NetworkWorkload>(&design.baseline.workload);
-  const std::string columns = metric.column + (target_of(metric) ? target_of(metric)->column : "");
-  const auto has = [&](const char* part) { return columns.find(part) != std::string::npos; };
-  if (workload == nullptr || !(has("test") || has("generalization_gap"))) return "";
-  if (design.options.has_local_tests && has("local_test")) return "local_test";
+  const results::Samples samples = measure_of(metric).samples;
+  if (workload == nullptr || samples == results::Samples::kOther) return "";
+  if (design.options.has_local_tests && samples == results::Samples::kLocalTest)
+    return "local_test";
   return workload->validation_samples > 0 ? "validation" : "test";
 }
 
@@ -256,6 +263,14 @@ void note_mixed_numerics(Paths paths, std::vector<std::string>& notes) {
 }
 
 }  // namespace
+
+std::string to_string(ArmStatus status) {
+  constexpr std::array kNames = {"complete",    "not run",        "running",
+                                 "interrupted", "killed",         "diverged",
+                                 "failed",      "stopped early",  "missed the target",
+                                 "no value",    "never gossiped", "unusable baseline"};
+  return kNames.at(static_cast<std::size_t>(status));
+}
 
 const StudyArm* PhaseAnswer::loosest() const {
   const auto found = std::ranges::find_if(arms, &StudyArm::is_acceptable);
@@ -303,7 +318,8 @@ StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>&
     compare_with_ddp(design, answer);
   }
   if (example) answer.collective = collective_of(design.baseline, *example);
-  if (check_baseline(design, paths_of(0), seeds, answer.baseline, answer.baseline_problems)) {
+  if (check_baseline(design, paths_of(0), seeds, answer.baseline, false,
+                     answer.baseline_problems)) {
     answer.schedule = fastest_schedule(answer, design).schedule;
     answer.other_collectives = other_collectives(answer, design, reader.clock);
   }
@@ -319,14 +335,15 @@ void confirm(StudyAnswer& answer, const StudyDesign& design, const std::vector<f
   Confirmation made{seeds, answer.schedule, reader.read(first, nullptr), {}};
   made.schedule = reader.read(Paths(results).last(seeds.size()), &made.baseline);
   judge({&made.schedule, 1}, made.baseline, answer);
-  if (!check_baseline(design, first, seeds, made.baseline, answer.baseline_problems)) {
+  if (!check_baseline(design, first, seeds, made.baseline, answer.is_ddp_usable,
+                      answer.baseline_problems)) {
     made.schedule.verdict = Verdict::kUndecided;
     made.schedule.seeds_to_decide.reset();
-    made.schedule.status = "unusable baseline";
+    made.schedule.status = ArmStatus::kUnusableBaseline;
   }
   reader.clock.add_notes(answer.notes);
   answer.schedule = fastest_without_gossip(answer, design).schedule;
-  if (has_failed(made, answer, answer.recommended())) {
+  if (has_failed(made, answer)) {
     answer.rejected = std::move(made);
   } else {
     answer.schedule = made.tested;

@@ -1,7 +1,7 @@
 // Reads the results of a study, gives each arm a verdict, and chooses a schedule (choice.h).
 //
-//   StudyAnswer answer = answer_study(design, results_of(sweep_text(design, …)));
-//   if (gossips(answer.schedule)) confirm(answer, design, results_of(confirmation_text(…)));
+//   StudyAnswer answer = answer_study(design, results_of(study_sweep(design, …)));
+//   if (gossips(answer.schedule)) confirm(answer, design, results_of(confirmation_sweep(…)));
 //
 // Arms are paired with the baseline by seed, and the arms of a phase are tested together
 // (analysis/verdict.h). Only the seeds whose baseline is complete count. An arm that diverges with
@@ -23,13 +23,30 @@
 
 namespace consim::run {
 
+/// Why a run has no value, if it has none.
+enum class ArmStatus : std::uint8_t {
+  kComplete,
+  kNotRun,
+  kRunning,
+  kInterrupted,
+  kKilled,
+  kDiverged,
+  kFailed,
+  kStoppedEarly,
+  kMissedTarget,
+  kNoValue,
+  kNeverGossiped,  ///< its period is longer than the phase
+  kUnusableBaseline,
+};
+std::string to_string(ArmStatus status);
+
 /// The runs of one configuration. Numbers are means over the seeds, and NaN if a run lacks them.
 struct StudyArm {
-  std::string name;                     ///< of its result files, without the seed
-  std::optional<double> fraction = {};  ///< of Ξ_max, if the arm is controlled
-  std::string status = {};          ///< why a run has no value: "diverged"; empty if all have one
-  std::string reason = {};          ///< the explanation that this run has stored
-  std::vector<double> values = {};  ///< the metric, by seed
+  std::string name;                         ///< of its result files, without the seed
+  std::optional<double> fraction = {};      ///< of Ξ_max, if the arm is controlled
+  ArmStatus status = ArmStatus::kComplete;  ///< of a run that has no value
+  std::string reason = {};                  ///< the explanation that this run has stored
+  std::vector<double> values = {};          ///< the metric, by seed
   double value = results::kNone, train_loss = results::kNone;
   double bytes_sent = results::kNone, simulated_seconds = results::kNone;  ///< in the whole run
   /// The largest consensus distance at the end of a step and right after mixing, the gossip rounds
@@ -45,6 +62,7 @@ struct StudyArm {
   std::optional<std::size_t> seeds_to_decide = {};
   bool trails_ddp = false;  ///< DDP beats the baseline, and this arm wasn't shown to match it
 
+  bool is_complete() const { return status == ArmStatus::kComplete; }
   bool is_acceptable() const {
     return verdict == analysis::Verdict::kHarmless || verdict == analysis::Verdict::kHelpful;
   }
@@ -101,12 +119,12 @@ struct StudyAnswer : Criterion {
   const StudyArm& recommended() const;
 };
 
-/// `results` has the paths of the points of sweep_text(), which need not exist. Throws InputError
+/// `results` has the paths of the points of study_sweep(), which need not exist. Throws InputError
 /// if a file is unreadable, or if the baseline is complete but lacks the metric.
 StudyAnswer answer_study(const StudyDesign& design,
                          const std::vector<std::filesystem::path>& results);
 
-/// Adds the confirmation. `results` has the paths of the points of confirmation_text(). If the
+/// Adds the confirmation. `results` has the paths of the points of confirmation_sweep(). If the
 /// schedule fails, loses more than the tolerance on average, or saves no time, it is rejected, and
 /// the fastest acceptable one without gossip takes its place.
 void confirm(StudyAnswer& answer, const StudyDesign& design,

@@ -7,13 +7,11 @@
 #include <functional>
 #include <utility>
 
-#include "base/description/document.h"
-#include "base/description/overrides.h"
 #include "base/errors.h"
-#include "base/joined.h"
+#include "run/answers/answer_files.h"
 #include "run/assembly/phases.h"
 #include "scenarios/loading/load.h"
-#include "scenarios/schema/scenario_schema.h"
+#include "scenarios/schema/secrets.h"
 
 namespace consim::run {
 namespace {
@@ -183,7 +181,7 @@ void check_arms(const StudyDesign& design) {
   for (const StudiedPhase& phase : design.phases)
     all = with_gossip(std::move(all), phase, sim::TargetDistance{1});
   try {
-    scenarios::parse_scenario(to_toml(all), {});
+    read_keys(all_keys(all));
     check_gossip(all);
   } catch (const base::InputError& error) {
     std::vector<base::Problem> problems;
@@ -218,31 +216,27 @@ Scenario without_restarts(Scenario baseline) {
   return baseline;
 }
 
-std::string algorithm_line(const Scenario& scenario, std::size_t phase) {
-  const std::string key = fmt::format("phase.{}.algorithm", phase);
-  return fmt::format("set.{} = {}\n", key, value_of(scenario, key));
-}
-
-std::string sweep_head(const std::string& base, const std::vector<std::uint64_t>& seeds) {
-  return fmt::format("base = \"{}\"\n\n[axes]\nseed = [{}]\n", base, base::joined(seeds, ", "));
-}
-
-// Returns an arm that has the algorithms of this scenario.
-std::string arm_table(const StudyDesign& design, const std::string& name,
-                      const Scenario& scenario) {
-  std::string text = fmt::format("\n[[arms]]\nname = \"{}\"\n", name);
+// Returns an arm that has the algorithms of this scenario, and any `values` of the key `axis`.
+description::Value arm_of(const StudyDesign& design, const std::string& name,
+                          const Scenario& scenario, const std::string& axis = {},
+                          const std::vector<double>& values = {}) {
+  const description::Value keys{all_keys(without_secrets(scenario)), {}};
+  description::Table set, axes;
   for (std::size_t i = 0; i < scenario.phase.size(); ++i)
-    if (scenario.phase[i] != design.baseline.phase[i]) text += algorithm_line(scenario, i);
-  return text;
+    if (const std::string key = fmt::format("phase.{}.algorithm", i);
+        scenario.phase[i] != design.baseline.phase[i])
+      set.set(key, *find_value(keys, key));
+  description::Array list;
+  for (const double value : values) list.push_back({value, {}});
+  if (!list.empty()) axes.set(axis, {std::move(list), {}});
+  return arm_table(name, std::move(set), std::move(axes));
 }
 
 // The learning rate is an axis, so that each one has its own result files.
-std::string ddp_table(const StudyDesign& design) {
-  const Scenario ddp = scheduled(design, without_gossip(design, true));
-  std::string text = arm_table(design, design.ddp_arm, ddp);
-  if (const auto rate = design.options.ddp_learning_rate)
-    text += fmt::format("axes.optimizer.learning_rate.peak = [{}]\n", *rate);
-  return text;
+description::Value ddp_table(const StudyDesign& design) {
+  const std::optional<double> rate = design.options.ddp_learning_rate;
+  return arm_of(design, design.ddp_arm, scheduled(design, without_gossip(design, true)),
+                "optimizer.learning_rate.peak", rate ? std::vector{*rate} : std::vector<double>());
 }
 
 void check_ddp_learning_rate(const Scenario& scenario, const StudyOptions& options) {
@@ -287,9 +281,7 @@ StudySubject load_study_subject(const scenarios::NamedText& source,
 }
 
 std::vector<std::uint64_t> StudyDesign::seeds(std::uint64_t offset) const {
-  std::vector<std::uint64_t> all(static_cast<std::size_t>(options.seeds));
-  for (std::size_t i = 0; i < all.size(); ++i) all[i] = baseline.seed + offset + i;
-  return all;
+  return seeds_from(baseline.seed + offset, options.seeds);
 }
 
 bool StudyDesign::has_ddp_phases() const {
@@ -337,21 +329,21 @@ StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
   return design;
 }
 
-std::string sweep_text(const StudyDesign& design, const std::string& base) {
+description::Table study_sweep(const StudyDesign& design, const std::string& base) {
   const std::vector<double>& fractions = design.options.fractions;
-  std::string text = sweep_head(base, design.seeds());
-  text += arm_table(design, "all-reduce", design.baseline);
+  description::Array arms = {arm_of(design, "all-reduce", design.baseline)};
   for (const StudiedPhase& phase : design.phases) {
     const std::string name = fmt::format("phase-{}", phase.index), free = name + "-uncontrolled";
-    text += arm_table(design, free, with_gossip(design.baseline, phase, sim::NoControl{}));
+    arms.push_back(arm_of(design, free, with_gossip(design.baseline, phase, sim::NoControl{})));
     if (fractions.empty()) continue;
     const sim::FractionOfMax target{fractions.front(),
                                     std::string(sim::FractionOfMax::kArm) + free};
-    text += arm_table(design, name, with_gossip(design.baseline, phase, target));
-    text += fmt::format("axes.phase.{}.algorithm.control.fraction = [{}]\n", phase.index,
-                        base::joined(fractions, ", "));
+    arms.push_back(arm_of(design, name, with_gossip(design.baseline, phase, target),
+                          fmt::format("phase.{}.algorithm.control.fraction", phase.index),
+                          fractions));
   }
-  return design.ddp_arm.empty() ? text : text + ddp_table(design);
+  if (!design.ddp_arm.empty()) arms.push_back(ddp_table(design));
+  return sweep_table(base, design.seeds(), std::move(arms));
 }
 
 PhaseSchedule without_gossip(const StudyDesign& design, bool is_ddp) {
@@ -383,17 +375,18 @@ Scenario scheduled(const StudyDesign& design, const PhaseSchedule& schedule) {
   return scenario;
 }
 
-std::string confirmation_text(const StudyDesign& design, const PhaseSchedule& schedule,
-                              bool against_ddp, const std::string& base) {
+description::Table confirmation_sweep(const StudyDesign& design, const PhaseSchedule& schedule,
+                                      bool against_ddp, const std::string& base) {
   std::uint32_t hash = 2166136261U;  // FNV-1a
   for (const ScheduledPhase& phase : schedule)
     for (const char c : fmt::format("{} {}{};", phase.gossips, phase.distance.value_or(0),
                                     phase.is_ddp ? " ddp" : ""))
       hash = (hash ^ static_cast<unsigned char>(c)) * 16777619U;
-  return sweep_head(base, design.seeds(kFreshSeedOffset)) +
-         (against_ddp ? ddp_table(design)
-                      : arm_table(design, "all-reduce", without_restarts(design.baseline))) +
-         arm_table(design, fmt::format("recommended-{:08x}", hash), scheduled(design, schedule));
+  return sweep_table(
+      base, design.seeds(kFreshSeedOffset),
+      {against_ddp ? ddp_table(design)
+                   : arm_of(design, "all-reduce", without_restarts(design.baseline)),
+       arm_of(design, fmt::format("recommended-{:08x}", hash), scheduled(design, schedule))});
 }
 
 }  // namespace consim::run

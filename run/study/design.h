@@ -18,7 +18,7 @@
 // buckets. With plain SGD and without buckets, the baseline stands for it.
 //
 //   const StudyDesign design = design_study(load_study_subject("ring.toml", {}), options);
-//   load_sweep({.text = sweep_text(design, "b.toml"), .base_text = to_toml(design.baseline), …});
+//   print_document(study_sweep(design, "baseline.toml"));
 //
 // Source: kong2021consensus.
 #pragma once
@@ -29,6 +29,7 @@
 #include <string>
 #include <vector>
 
+#include "base/description/document.h"
 #include "run/answers/criterion.h"
 #include "scenarios/config/scenario.h"
 #include "scenarios/loading/examples.h"
@@ -93,7 +94,7 @@ bool add_ddp_arm(StudyDesign& design, base::Bytes message);
 /// Returns the sweep of the study. Its points are the baseline and then each phase's arms, from the
 /// loosest to the tightest, and last any all-reduce-gradients. The seed varies fastest. `base`
 /// names the file of the baseline.
-std::string sweep_text(const StudyDesign& design, const std::string& base);
+description::Table study_sweep(const StudyDesign& design, const std::string& base);
 
 /// A choice for one phase of a schedule.
 struct ScheduledPhase {
@@ -115,7 +116,7 @@ scenarios::Scenario scheduled(const StudyDesign& design, const PhaseSchedule& sc
 
 /// Returns a sweep with fresh seeds, whose points are those of DDP or else of the baseline, and
 /// then those of the schedule. Each schedule has its own result files.
-std::string confirmation_text(const StudyDesign& design, const PhaseSchedule& schedule,
-                              bool against_ddp, const std::string& base);
+description::Table confirmation_sweep(const StudyDesign& design, const PhaseSchedule& schedule,
+                                      bool against_ddp, const std::string& base);
 
 }  // namespace consim::run

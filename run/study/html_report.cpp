@@ -126,8 +126,8 @@ analysis::Report report_of(const std::vector<ComparedRun>& runs) {
     }
     found->seeds.push_back(&run.file);
   }
-  const auto open = std::ranges::count_if(
-      runs, [](const auto& run) { return analysis::outcome_of(run.file.summary) != ""; });
+  const auto open =
+      std::ranges::count_if(runs, [](const auto& run) { return !run.file.summary.is_complete(); });
   if (open > 0) report.notes.push_back(fmt::format("{} of the runs are not complete.", open));
   if (const std::string note = border_note(runs); !note.empty()) report.notes.push_back(note);
   std::ranges::copy(overshoot_notes(runs), std::back_inserter(report.notes));

@@ -19,7 +19,7 @@ using Cells = std::vector<std::string>;
 
 std::string verdict_text(const StudyArm& arm) {
   std::string verdict(to_string(arm.verdict));
-  if (!arm.status.empty()) return fmt::format("{} ({})", verdict, arm.status);
+  if (!arm.is_complete()) return fmt::format("{} ({})", verdict, to_string(arm.status));
   if (arm.verdict != analysis::Verdict::kUndecided || !std::isfinite(arm.value)) return verdict;
   return arm.seeds_to_decide
              ? fmt::format("{} (needs {} seeds)", verdict, *arm.seeds_to_decide)
@@ -31,9 +31,9 @@ Cells row_of(const StudyAnswer& answer, std::string label, const StudyArm& arm, 
           cell_text(arm.distance),
           value_text(answer, arm.value),
           difference_text(answer, arm.difference, arm.margin),
-          !is_baseline         ? verdict_text(arm)
-          : arm.status.empty() ? "-"
-                               : arm.status,
+          !is_baseline        ? verdict_text(arm)
+          : arm.is_complete() ? "-"
+                              : to_string(arm.status),
           cell_text(arm.train_loss, 4),
           cell_text(arm.rounds),
           std::isfinite(arm.bytes_sent) ? base::bytes_text(arm.bytes_sent, 3) : "-",
@@ -72,7 +72,7 @@ Json arm_json(const StudyArm& arm, const Json& phase, bool is_baseline) {
   return {{"name", arm.name},
           {"phase", phase},
           {"fraction", or_null(arm.fraction)},
-          {"status", arm.status.empty() ? "complete" : arm.status},
+          {"status", to_string(arm.status)},
           {"distance", arm.distance},
           {"distance_after_mixing", arm.distance_after_mixing},
           {"value", arm.value},

@@ -19,8 +19,9 @@ constexpr double kNotableSaving = 0.1;  // of DDP's time
 
 // "is harmful (-4.10 ± 0.80 points)"
 std::string outcome_text(const StudyAnswer& answer, const StudyArm& arm) {
-  if (arm.status == "diverged") return "diverges";
-  if (!arm.status.empty()) return fmt::format("is {} ({})", to_string(arm.verdict), arm.status);
+  if (arm.status == ArmStatus::kDiverged) return "diverges";
+  if (!arm.is_complete())
+    return fmt::format("is {} ({})", to_string(arm.verdict), to_string(arm.status));
   return fmt::format("is {} ({}{})", to_string(arm.verdict),
                      difference_text(answer, arm.difference, arm.margin),
                      is_fraction(answer.metric) ? " points" : "");
@@ -75,7 +76,7 @@ std::string phase_sentence(const StudyAnswer& answer, const PhaseAnswer& phase) 
   if (loosest != nullptr && loosest->fraction)
     text += fmt::format(" {}, with {:.3g} rounds per step, it {}.", control_text(*loosest, free),
                         loosest->rounds, outcome_text(answer, *loosest));
-  else if (loosest == nullptr && phase.arms.size() > 1 && free.status != "diverged")
+  else if (loosest == nullptr && phase.arms.size() > 1 && free.status != ArmStatus::kDiverged)
     text += fmt::format(" {}, it {}.", control_text(phase.arms.back(), free),
                         outcome_text(answer, phase.arms.back()));
   else if (loosest == nullptr && phase.arms.size() > 1)
@@ -139,7 +140,7 @@ std::string fresh_test_text(const StudyAnswer& answer, const Confirmation& fresh
 }
 
 bool saves_no_time(const StudyAnswer& answer, const Confirmation& rejected) {
-  return rejected.schedule.status.empty() && -answer.gain_of(rejected.schedule) <= answer.tolerance;
+  return rejected.schedule.is_complete() && -answer.gain_of(rejected.schedule) <= answer.tolerance;
 }
 
 std::string rejection_sentence(const StudyAnswer& answer, const Confirmation& fresh) {
@@ -274,11 +275,12 @@ Texts caveats_of(const StudyAnswer& answer, const StudyDesign& design) {
   Texts caveats = answer.notes;
   for (const PhaseAnswer& phase : answer.phases)
     for (const StudyArm& arm : phase.arms)
-      if (arm.status == "failed" || arm.status == "stopped early")
-        caveats.push_back(fmt::format("A run of {} has {}: {}", arm.name, arm.status, arm.reason));
+      if (arm.status == ArmStatus::kFailed || arm.status == ArmStatus::kStoppedEarly)
+        caveats.push_back(
+            fmt::format("A run of {} has {}: {}", arm.name, to_string(arm.status), arm.reason));
   for (const PhaseAnswer& phase : answer.phases)
-    if (phase.arms.front().status != "diverged" &&
-        std::ranges::count(phase.arms, "not run", &StudyArm::status) > 0)
+    if (phase.arms.front().status != ArmStatus::kDiverged &&
+        std::ranges::count(phase.arms, ArmStatus::kNotRun, &StudyArm::status) > 0)
       caveats.push_back(fmt::format(
           "Some runs of phase {} couldn't start; their errors were reported during the study.",
           phase.index));

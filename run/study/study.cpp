@@ -5,12 +5,10 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "analysis/aligned_text.h"
 #include "base/c_locale.h"
+#include "base/errors.h"
 #include "base/files.h"
-#include "base/printable.h"
 #include "run/answers/answer_files.h"
-#include "run/batch/shared_folder.h"
 #include "run/inputs/stored_run.h"
 #include "run/study/presentation.h"
 #include "scenarios/loading/load.h"
@@ -26,10 +24,7 @@ namespace fs = std::filesystem;
 constexpr const char *kSweepFile = "study-sweep.toml", *kBaseFile = "study-base.toml",
                      *kRecommendedFile = "recommended.toml", *kAnswerFile = "study.json",
                      *kFigureFile = "study.svg", *kConfirmationFolder = "confirmation";
-constexpr std::string_view kMark =
-    "# Written by consim study, which replaces this file. To change it, make a copy.\n";
-constexpr std::string_view kFigureMark = "<!-- Written by consim study. -->\n";
-constexpr std::string_view kAnswerMark = "{\n  \"summary\":";
+constexpr Author kStudy{"study", "study"};
 constexpr std::size_t kMaxFileBytes = std::size_t{1} << 26;
 
 // A stored arm that clips each node's gradient isn't DDP, so it stays beside the new one.
@@ -84,34 +79,16 @@ Study::Study(const StudySubject& subject, const StudyOptions& options, fs::path 
     : file_(subject.file),
       folder_(std::move(folder)),
       design_(design_for(options.keeps_outdated ? as_begun(subject, folder_) : subject, options)) {
-  for (const char* name : {kSweepFile, kBaseFile, kRecommendedFile}) {
-    require_own(folder_ / name, kMark, "a study");
-    if (std::error_code absent; fs::equivalent(folder_ / name, file_, absent))
-      base::refuse_file(file_, "would be replaced by this study", "choose another folder");
-  }
-  require_own(folder_ / kConfirmationFolder / kSweepFile, kMark, "a study");
-  require_own(folder_ / kAnswerFile, kAnswerMark, "a study");
-  require_own(folder_ / kFigureFile, kFigureMark, "a study");
+  for (const char* name : {kSweepFile, kBaseFile, kRecommendedFile, kAnswerFile, kFigureFile})
+    require_own(folder_ / name, kStudy, file_);
+  require_own(folder_ / kConfirmationFolder / kSweepFile, kStudy, file_);
   add_ddp_arm(design_, recorded_size(first_result(folder_, design_.baseline)));
   avoid_former_ddp(design_, folder_);
   sweep_.file = folder_ / kSweepFile;
   sweep_.directory = folder_;
   sweep_.is_retimed = true;
-  sweep_.text = std::string(kMark) + sweep_text(design_, kBaseFile);
-  sweep_.base_text = std::string(kMark) + short_toml(design_.baseline);
-}
-
-base::InputError Study::located(const base::InputError& error) const {
-  base::AllProblems problems;
-  for (base::Problem problem : error.problems()) {
-    const fs::path name = fs::path(problem.file).filename();
-    if (name == kSweepFile || name == kBaseFile) {
-      problem.file = file_;
-      problem.line = problem.column = 0;
-    }
-    problems.add(problem);
-  }
-  return base::InputError(problems.all());
+  sweep_.document = derived_document(study_sweep(design_, kBaseFile), file_);
+  sweep_.base = derived_document(few_keys(design_.baseline), file_);
 }
 
 // The study replaces the scenario's algorithm by those of its phases, and has an arm for buckets.
@@ -124,15 +101,15 @@ void Study::write_sweep() const {
   if (!answer_) {
     for (const char* name : {kAnswerFile, kFigureFile, kRecommendedFile})
       remove_file(folder_ / name);
-    replace_file(folder_ / kBaseFile,
-                 std::string(kMark) + short_toml(without_secrets(design_.baseline)));
+    write_own(folder_ / kBaseFile, kStudy,
+              print_document(few_keys(without_secrets(design_.baseline))));
   }
-  replace_file(sweep_.file, *sweep_.text);
+  write_own(sweep_.file, kStudy, print_document(*sweep_.document->root.get<description::Table>()));
 }
 
 bool Study::advance() {
   if (!answer_ && add_ddp_arm(design_, recorded_size(first_result(folder_, design_.baseline)))) {
-    sweep_.text = std::string(kMark) + sweep_text(design_, kBaseFile);
+    sweep_.document = derived_document(study_sweep(design_, kBaseFile), file_);
     return true;
   }
   std::vector<fs::path> results;
@@ -148,39 +125,28 @@ bool Study::advance() {
   }
   sweep_.directory = folder_ / kConfirmationFolder;
   sweep_.file = sweep_.directory / kSweepFile;
-  sweep_.text =
-      std::string(kMark) + confirmation_text(design_, answer_->schedule, answer_->is_ddp_usable,
-                                             fmt::format("../{}", kBaseFile));
+  sweep_.document =
+      derived_document(confirmation_sweep(design_, answer_->schedule, answer_->is_ddp_usable,
+                                          fmt::format("../{}", kBaseFile)),
+                       file_);
   return true;
-}
-
-std::string Study::recommended_text() const {
-  std::string text(kMark);
-  for (const std::string& sentence : summary_of(*answer_, design_))
-    text += fmt::format("# {}\n", base::printable(sentence));
-  return text + to_toml(without_secrets(as_single_run(scheduled(design_, answer_->schedule))));
 }
 
 // The JSON file is last, so the others are there if it is.
 void Study::write_answer() const {
-  if (!answer_->schedule.empty()) replace_file(folder_ / kRecommendedFile, recommended_text());
+  if (!answer_->schedule.empty())
+    write_own(folder_ / kRecommendedFile, kStudy,
+              recommendation(summary_of(*answer_, design_), scheduled(design_, answer_->schedule)));
   if (const std::optional<analysis::Chart> figure = figure_of(*answer_))
-    replace_file(folder_ / kFigureFile, std::string(kFigureMark) + draw(*figure));
-  replace_file(folder_ / kAnswerFile, json());
+    write_own(folder_ / kFigureFile, kStudy, draw(*figure));
+  write_own(folder_ / kAnswerFile, kStudy, json());
 }
 
 std::string Study::json() const { return json_of(*answer_, design_); }
 
 std::string Study::text() const {
-  const auto lines = [](const std::vector<std::string>& sentences) {
-    std::string text;
-    for (const std::string& sentence : sentences) text += base::printable(sentence) + '\n';
-    return text;
-  };
-  std::vector<std::vector<std::string>> table = table_of(*answer_);
-  for (std::string& heading : table.front()) heading = base::printable(heading);
-  return fmt::format("{}\n{}\n{}", lines(summary_of(*answer_, design_)), analysis::aligned(table),
-                     lines(caveats_of(*answer_, design_)));
+  return answer_text(summary_of(*answer_, design_), table_of(*answer_),
+                     caveats_of(*answer_, design_));
 }
 
 std::optional<analysis::ReportStudy> stored_answer(const fs::path& folder) {

@@ -28,7 +28,6 @@
 #include <vector>
 
 #include "analysis/report.h"
-#include "base/errors.h"
 #include "base/note.h"
 #include "run/study/answer.h"
 #include "run/study/design.h"
@@ -44,8 +43,6 @@ class Study {
   const StudyDesign& design() const { return design_; }
   /// Returns the sweep of the current stage, which needs no files.
   const scenarios::SweepRequest& sweep() const { return sweep_; }
-  /// Attributes the problems of that sweep's generated texts to the user's scenario.
-  base::InputError located(const base::InputError& error) const;
   /// Returns whether a note is about the study's own doing, such as the baseline's unused buckets,
   /// or says what the answer says too.
   bool has_caused(const base::Note& note) const;
@@ -64,7 +61,6 @@ class Study {
   std::string text() const;
 
  private:
-  std::string recommended_text() const;
   void write_answer() const;
 
   std::string file_;

@@ -101,26 +101,28 @@ bool advance(Draft& draft) {
   return false;
 }
 
+// Reads a file or an example, and replaces `file` by the name under which it was found.
+Document read_named(fs::path& file) {
+  const NamedText found = named_text(file);
+  file = found.file;
+  return {parse_document(found.text, file.string()), {file.string()}};
+}
+
 // Expands a sweep to points. The points keep it alive, because they query it for source locations.
 class Expansion : public std::enable_shared_from_this<Expansion> {
  public:
   enum class Of { kPoints, kTrials };
 
-  Expansion(const SweepRequest& request, const NamedText& sweep, Of of)
-      : file_(sweep.file),
+  Expansion(const SweepRequest& request, Of of)
+      : request_(request),
+        written_(request.document ? *request.document : read_named(request_.file)),
         directory_(fs::absolute(request.directory).lexically_normal()),
         of_trials_(of == Of::kTrials),
-        choices_(request.choices),
-        only_(request.only),
-        complete_point_(request.complete_point),
-        completes_arm_(request.completes_arm),
-        arms_last_(request.arms_last),
-        sweep_(parse_sweep(sweep.text, file_.string())),
-        problems_(file_.string()) {
-    const NamedText base = named_base(request);
-    base_ = base.file;
-    document_ = parse_document(base.text, base_.string());
-    if (request.complete_base) complete(document_, request.complete_base(base));
+        sweep_(parse_sweep(written_)),
+        problems_(source_of({})),
+        base_(request_.file.parent_path() / sweep_.base),
+        document_(request.base ? *request.base : read_base()) {
+    if (request.complete_base) complete(document_.root, request.complete_base(document_.root));
     for (std::size_t i = 1; i <= request.overrides.size(); ++i)
       override_sources_.push_back(fmt::format("--set[{}]", i));
     Report report(override_sources_);
@@ -130,6 +132,10 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
   }
 
   const std::optional<Tuning>& tuning() const { return sweep_.tuning; }
+  /// Returns a problem at a place in the sweep.
+  base::Problem problem_at(const Place& place, const std::string& key) const {
+    return {.file = source_of(place), .line = place.line, .column = place.column, .key = key};
+  }
   /// Returns the notes of all points, without duplicates.
   const std::vector<std::string>& notes() const { return notes_; }
 
@@ -155,7 +161,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
       }
     }
     problems_.throw_if_any(drafts_.size());
-    return only_.empty() ? points : selected(points);
+    return request_.only.empty() ? points : selected(points);
   }
 
  private:
@@ -185,12 +191,12 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
       return draft.parts.contains(part) || draft.tuned_keys.contains(key) ||
              (of_trials_ && key == "seed");
     };
-    return std::ranges::any_of(only_, [&](const std::string& asked) {
+    return std::ranges::any_of(request_.only, [&](const std::string& asked) {
       return std::ranges::all_of(parts_of(asked, ','), has);
     });
   }
 
-  // Returns the points selected by `only_`, plus the reference runs that they depend on.
+  // Returns the points selected by `request_.only`, plus the reference runs that they depend on.
   std::vector<SweepPoint> selected(const std::vector<SweepPoint>& points) const {
     std::map<std::string, std::size_t> by_output;
     std::vector<std::size_t> open;
@@ -201,7 +207,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     if (open.empty() && !of_trials_)
       throw base::InputError({.file = "--only",
                               .what = fmt::format("no point of the sweep matches \"{}\"",
-                                                  base::joined(only_, "\" or \"")),
+                                                  base::joined(request_.only, "\" or \"")),
                               .allowed = "expected parts of a name such as " + points[0].name});
     std::set<std::size_t> all;
     while (!open.empty()) {
@@ -218,24 +224,29 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
   }
 
   void complete(Value& root, const std::vector<std::string>& changes) const {
-    Report report(std::vector<std::string>(changes.size() + 1, base_.string()));
-    for (const Change& change : read_overrides(changes, 0, report))
-      apply_change(root, placed(change, 0), report);
+    Report report(std::vector<std::string>(changes.size() + 1, document_.sources[0]));
+    for (Change& change : read_overrides(changes, 0, report)) {
+      set_places(change.value, kNoText);
+      apply_change(root, {change.key, kNoText, change.value}, report);
+    }
     report.throw_if_any();
   }
 
-  NamedText named_base(const SweepRequest& request) const {
-    if (request.base_text) return {file_.parent_path() / sweep_.base, *request.base_text};
+  const std::string& source_of(const Place& place) const {
+    return written_.sources.at(static_cast<std::size_t>(place.source));
+  }
+
+  Document read_base() {
+    base::Problem problem = problem_at(sweep_.base_place, "base");
+    NamedText found;
     try {
-      return named_text(sweep_.base, file_.parent_path());
+      found = named_text(sweep_.base, request_.file.parent_path());
     } catch (const base::InputError& error) {
-      const Place& place = sweep_.base_place;
-      throw base::InputError({.file = file_.string(),
-                              .line = place.line,
-                              .column = place.column,
-                              .key = "base",
-                              .what = error.what()});
+      problem.what = error.what();
+      throw base::InputError(problem);
     }
+    base_ = found.file;
+    return {parse_document(found.text, base_.string()), {base_.string()}};
   }
 
   // Tuned axes follow the other axes, and the seed comes last. Trials use the seeds in [tune].
@@ -254,7 +265,8 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
   }
 
   bool is_chosen(const Draft& draft, bool has_trials) const {
-    if (has_trials && !choices_.empty()) return choices_.contains(draft.name_without_seed);
+    if (has_trials && !request_.choices.empty())
+      return request_.choices.contains(draft.name_without_seed);
     return std::ranges::all_of(std::views::iota(draft.first_tuned, draft.after_tuned),
                                [&](std::size_t i) { return draft.at[i] == 0; });
   }
@@ -272,7 +284,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
         if (!of_trials_ && !is_chosen(draft, has_trials)) continue;
         if (drafts_.size() == kMaxSweepPoints)
           throw base::InputError(
-              {.file = file_.string(),
+              {.file = source_of({}),
                .what = "the sweep has too many points",
                .allowed = fmt::format("expected at most {}; use fewer values, or split the sweep",
                                       kMaxSweepPoints)});
@@ -282,24 +294,25 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
   }
 
   std::vector<std::string> sources(const Draft& draft) const {
-    std::vector<std::string> sources(kFirstAxis + draft.axes.size(), file_.string());
-    sources[0] = base_.string();
+    std::vector<std::string> sources = {document_.sources[0], source_of({}),
+                                        source_of(draft.arm->place), source_of({})};
+    for (const Axis* axis : draft.axes) sources.push_back(source_of(axis->place));
     sources.insert(sources.end(), override_sources_.begin(), override_sources_.end());
     return sources;
   }
 
   // Returns the base scenario's document with all of the point's changes applied.
   Value document(const Draft& draft, Report& report) const {
-    Value root = document_;
+    Value root = document_.root;
     for (const Change& change : sweep_.set) apply_change(root, placed(change, kSet), report);
     const auto apply_arm = [&] {
       for (const Change& one : draft.arm->set) apply_change(root, placed(one, kArmSet), report);
     };
-    if (!arms_last_) apply_arm();
+    if (!request_.arms_last) apply_arm();
     const int after_axes = kFirstAxis + static_cast<int>(draft.axes.size());
     for (const Change& change : overrides_)
       apply_change(root, placed(change, after_axes + change.place.source), report);
-    if (arms_last_) apply_arm();
+    if (request_.arms_last) apply_arm();
     for (std::size_t i = 0; i < draft.axes.size(); ++i) {
       if (of_trials_ && i == draft.first_tuned)
         for (const Change& change : sweep_.tuning->set)
@@ -309,8 +322,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
                           kFirstAxis + static_cast<int>(i)),
                    report);
     }
-    if (complete_point_ && (!completes_arm_ || completes_arm_(draft.arm->name)))
-      complete(root, complete_point_(root));
+    if (request_.complete_point) complete(root, request_.complete_point(draft.arm->name, root));
     put_references(root, draft, report);
     return root;
   }
@@ -420,93 +432,52 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     return true;
   }
 
-  fs::path file_, directory_;
+  SweepRequest request_;
+  Document written_;
+  fs::path directory_;
   bool of_trials_;
-  Choices choices_;
-  std::vector<std::string> only_;
-  decltype(SweepRequest::complete_point) complete_point_;
-  decltype(SweepRequest::completes_arm) completes_arm_;
-  bool arms_last_;
   std::vector<Change> overrides_;
   std::vector<std::string> override_sources_;
   SweepText sweep_;
-  fs::path base_;
-  Value document_;
-  std::vector<Draft> drafts_;
   PointProblems problems_;
+  fs::path base_;
+  Document document_;
+  std::vector<Draft> drafts_;
   std::vector<std::string> notes_;
 };
 
-NamedText sweep_text(const SweepRequest& request) {
-  if (!request.text) return named_text(request.file);
-  return {request.file, *request.text};
+void require_stages(const Trials& trials, base::Problem problem) {
+  for (const SweepPoint& point : trials.points) {
+    const std::string cause = trials.halving.problem_with(point.scenario.run);
+    if (cause.empty()) continue;
+    problem.what = fmt::format("{} ({})", cause, point.name);
+    problem.allowed =
+        fmt::format("expected fewer stages, more {0}, or a smaller run.evaluate_every_{0}",
+                    point.scenario.run.evaluate_every_steps ? "steps" : "epochs");
+    throw base::InputError(problem);
+  }
 }
 
 }  // namespace
 
 std::vector<SweepPoint> load_sweep(const SweepRequest& request, std::vector<std::string>* notes) {
-  const auto expansion =
-      std::make_shared<Expansion>(request, sweep_text(request), Expansion::Of::kPoints);
+  const auto expansion = std::make_shared<Expansion>(request, Expansion::Of::kPoints);
   std::vector<SweepPoint> points = expansion->points();
   if (notes != nullptr) *notes = expansion->notes();
   return points;
 }
 
-std::vector<SweepPoint> load_sweep(const fs::path& file, const fs::path& directory,
-                                   const Choices& choices, std::vector<std::string>* notes) {
-  return load_sweep({.file = file, .directory = directory, .choices = choices}, notes);
-}
-
-Trials load_trials(const fs::path& file, const fs::path& directory) {
-  return load_trials({.file = file, .directory = directory});
-}
-
-namespace {
-
-void require_stages(const Trials& trials, const fs::path& file, const Place& place) {
-  for (const SweepPoint& point : trials.points)
-    if (const std::string problem = trials.halving.problem_with(point.scenario.run);
-        !problem.empty())
-      throw base::InputError(
-          {.file = file.string(),
-           .line = place.line,
-           .column = place.column,
-           .key = "tune.halving",
-           .what = fmt::format("{} ({})", problem, point.name),
-           .allowed =
-               point.scenario.run.evaluate_every_steps
-                   ? "expected fewer stages, more steps, or a smaller run.evaluate_every_steps"
-                   : "expected fewer stages, more epochs, or a smaller run.evaluate_every_epochs"});
-}
-
-}  // namespace
-
 Trials load_trials(const SweepRequest& request) {
   SweepRequest trial = request;
   trial.directory /= "trials";
-  const auto expansion =
-      std::make_shared<Expansion>(trial, sweep_text(request), Expansion::Of::kTrials);
+  const auto expansion = std::make_shared<Expansion>(trial, Expansion::Of::kTrials);
   const std::optional<Tuning>& tuning = expansion->tuning();
   if (!tuning) return {};
-  Trials trials{expansion->points(), trial.directory, tuning->value, tuning->highest,
-                tuning->halving};
-  if (tuning->halving.has_stages()) require_stages(trials, request.file, tuning->halving_place);
-  const auto mentions = [&](const char* text) {
-    return tuning->value.find(text) != std::string::npos;
-  };
-  if (!mentions("test_") && !mentions("test[")) return trials;
-  for (const SweepPoint& point : trials.points) {
-    const std::string held_out = value_of(point.scenario, "workload.validation_samples");
-    if (point.scenario.script || (held_out != "0" && held_out != kNotGiven)) continue;
-    throw base::InputError(
-        {.file = request.file.string(),
-         .line = tuning->seeds.place.line,
-         .key = "tune",
-         .what = held_out == "0" ? "trial runs would be compared on the test samples"
-                                 : "a quadratic objective has no " + tuning->value,
-         .allowed = held_out == "0" ? "add set = { workload.validation_samples = 1000 } to [tune]"
-                                    : "add lowest = \"train_loss\" to [tune]"});
-  }
+  Trials trials{expansion->points(), trial.directory,
+                tuning->value,       tuning->highest,
+                tuning->halving,     expansion->problem_at(tuning->seeds.place, "tune")};
+  if (tuning->halving.has_stages())
+    require_stages(trials, expansion->problem_at(tuning->halving_place, "tune.halving"));
   return trials;
 }
 

@@ -11,7 +11,7 @@
 //   [arms.axes]                                 # extra outer axes for this arm only
 //   "phase.0.algorithm.control.fraction" = [0.5, 0.25]
 //
-//   std::vector<SweepPoint> points = load_sweep("sweep.toml", "results");
+//   std::vector<SweepPoint> points = load_sweep({"sweep.toml", "results"});
 //   points[0].name                              // "controlled,fraction=0.5,gossip_rounds=1,seed=1"
 //
 // Values override the base scenario in this order: the sweep's `set`, the arm's `set`, the axes.
@@ -32,8 +32,8 @@
 //   [tune.axes]
 //   optimizer.learning_rate.peak = [0.05, 0.1, 0.2]
 //
-//   const Trials trials = load_trials("sweep.toml", "results");   // in results/trials
-//   load_sweep("sweep.toml", "results", {"ring,peak=0.1"});
+//   const Trials trials = load_trials({"sweep.toml", "results"});   // in results/trials
+//   load_sweep({"sweep.toml", "results", {"ring,peak=0.1"}});
 //
 // Command-line options can override keys in all points and select a subset of the points:
 //
@@ -59,6 +59,7 @@
 #include <string>
 #include <vector>
 
+#include "base/description/document.h"
 #include "base/description/overrides.h"
 #include "base/errors.h"
 #include "scenarios/config/halving.h"
@@ -120,6 +121,7 @@ struct Trials {
   std::string value;                ///< name of the metric that trials are ranked by
   bool highest = true;              ///< whether the metric is maximized or minimized
   Halving halving = {};
+  base::Problem place = {};  ///< locates the table [tune]
 };
 
 inline constexpr std::size_t kMaxSweepPoints = 10'000;
@@ -134,15 +136,14 @@ struct SweepRequest {
   /// Filters: "ring,seed=1" selects the points whose names contain these components, plus their
   /// reference runs. Several filters select the union. Without a filter, all points run.
   std::vector<std::string> only = {};
-  /// The contents of `file` and of its base, for a caller that has them in memory. The names still
-  /// appear in messages, and paths are relative to their folders.
-  std::optional<std::string> text = {}, base_text = {};
+  /// The contents of `file` and of its base, for a caller that has built them. Paths in them are
+  /// still relative to the folders of these files.
+  std::optional<description::Document> document = {}, base = {};
   /// Returns "key=value" changes that complete the base, before the sweep changes anything.
-  std::function<std::vector<std::string>(const NamedText& base)> complete_base = {};
-  /// Likewise for the document of each point, after all changes.
-  std::function<std::vector<std::string>(const description::Value& point)> complete_point = {};
-  /// Selects the arms, by name, to which `complete_point` applies. By default, it applies to all.
-  std::function<bool(const std::string& arm)> completes_arm = {};
+  std::function<std::vector<std::string>(const description::Value& base)> complete_base = {};
+  /// Likewise for the document of each point of an arm, after all changes.
+  std::function<std::vector<std::string>(const std::string& arm, const description::Value& point)>
+      complete_point = {};
   bool arms_last = false;   ///< whether an arm's `set` applies after `overrides` instead of before
   bool is_retimed = false;  ///< the caller uses the trainings, but not their stored times
 };
@@ -153,12 +154,6 @@ std::vector<SweepPoint> load_sweep(const SweepRequest& request,
                                    std::vector<std::string>* notes = nullptr);
 /// Returns the trial runs for the requested points. They use the seeds in [tune].
 Trials load_trials(const SweepRequest& request);
-
-std::vector<SweepPoint> load_sweep(const std::filesystem::path& file,
-                                   const std::filesystem::path& directory,
-                                   const Choices& choices = {},
-                                   std::vector<std::string>* notes = nullptr);
-Trials load_trials(const std::filesystem::path& file, const std::filesystem::path& directory);
 
 /// Adds the source location to a problem that names only a key, such as one found while the point's
 /// run is assembled. Any other problem is returned unchanged.

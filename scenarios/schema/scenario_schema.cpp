@@ -322,11 +322,16 @@ Format<NetworkConfig> network() {
            {.name = "link",
             .doc =
                 "profile with the latency and bandwidth between two nodes; `auto`: `ethernet-10g`, "
-                "but as fast as the fastest bandwidth in a fabric's matrix or file"})
+                "but as fast as the fastest bandwidth in a fabric's matrix or file",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::latency, optional(duration(Zero::kAllowed), with_link),
-           {.name = "latency", .doc = "latency α; overrides the link profile"})
+           {.name = "latency",
+            .doc = "latency α; overrides the link profile",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::bandwidth, optional(bandwidth(), with_link),
-           {.name = "bandwidth", .doc = "bandwidth B; overrides the link profile"})
+           {.name = "bandwidth",
+            .doc = "bandwidth B; overrides the link profile",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::sharing,
            choice<sim::Sharing>({{"none", sim::Sharing::kNone},
                                  {"nic", sim::Sharing::kNic},
@@ -335,15 +340,18 @@ Format<NetworkConfig> network() {
             .doc = "contention model; `none`: messages don't interfere, and m bytes take α + m/B; "
                    "`nic`: a node sends one message at a time and receives one at a time; `flows`: "
                    "concurrent messages share the bandwidth of the fabric's links, which models "
-                   "congestion"})
+                   "congestion",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::overhead, duration(Zero::kAllowed),
            {.name = "overhead",
-            .doc = "CPU time that the sender spends on each message, one message at a time"})
+            .doc = "CPU time that the sender spends on each message, one message at a time",
+            .affects = Affects::kTime})
       .add(
           &NetworkConfig::host_bandwidth, optional(bandwidth(), "unlimited"),
           {.name = "host_bandwidth",
            .doc = "rate at which a sender's CPU serializes and copies its messages, one at a time, "
-                  "before they leave its server"})
+                  "before they leave its server",
+           .affects = Affects::kTime})
       .add(
           &NetworkConfig::collective,
           choice<sim::AllReduce>({{"ring", sim::AllReduce::kRing},
@@ -363,62 +371,74 @@ Format<NetworkConfig> network() {
                "textbook ring; `butterfly`: all-to-all, as "
                "in hivemind; `hierarchical`: rings in, then between servers, or else regions; "
                "`fastest`: the fastest of all but `gloo`; `backend`, the default of scripts: "
-               "`nccl` or `gloo` for these backends, and otherwise `ring`"})
+               "`nccl` or `gloo` for these backends, and otherwise `ring`",
+           .affects = Affects::kTime})
       .add(&NetworkConfig::bucket, or_auto(bytes()),
            {.name = "bucket",
             .doc =
                 "size of the buckets that are sent during the backward pass; `auto`: DDP's 25 MiB "
                 "for an all-reduce of gradients, unless one bucket is faster; 0: communication "
                 "follows the backward pass. A size also applies to gossip right after the "
-                "update, as in `dsgd`"})
+                "update, as in `dsgd`",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::server_bandwidth, optional(bandwidth(), "no server"),
            {.name = "server_bandwidth",
             .doc = "bandwidth of a parameter server's link in each direction, which all nodes "
-                   "share. Exact averages then go through the server instead of an all-reduce"})
+                   "share. Exact averages then go through the server instead of an all-reduce",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::loss, table(sim::Loss::keys()),
            {.name = "loss",
             .doc = "message loss on unreliable links; collectives always retransmit"})
       .add(&NetworkConfig::fabric,
            all_parts<sim::FabricConfig>("kind", "layout of the switches and links").format({}),
            {.name = "fabric",
-            .doc = "with `flows`: the physical network of switches and links between the nodes"})
+            .doc = "with `flows`: the physical network of switches and links between the nodes",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::port,
            optional(one_or_list(bandwidth(), "each host"), "from the link profile, or else B"),
            {.name = "port",
             .doc = "with `flows`: total bandwidth of a node's concurrent messages in each "
-                   "direction; a single message is limited to B"})
+                   "direction; a single message is limited to B",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::upload,
            optional(one_or_list(bandwidth(), "each host"), "equal to `port`"),
            {.name = "upload",
             .doc = "total bandwidth at which a host sends, if it is below `port`; it makes `flows` "
-                   "the default of `sharing`"})
+                   "the default of `sharing`",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::links, list_of(table(sim::LinkChange::keys())),
            {.name = "links",
             .doc = "with `flows`: changes of links, each with a new `latency` or `bandwidth` and a "
                    "`link`: a name as in `consim explain`, `all`, `between_switches` or "
-                   "`in_servers`"})
+                   "`in_servers`",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::window, bytes(),
            {.name = "window",
             .doc = "with `flows`: maximum unacknowledged bytes of a message, as in TCP, which "
-                   "limits its rate to window / (2α); 0: unlimited"})
+                   "limits its rate to window / (2α); 0: unlimited",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::hosts, list_of(integer<int>(0, kMaxFlowNodes - 1)),
            {.name = "hosts",
             .doc = "with `flows`: index of each node's host (an endpoint of the fabric), from 0; "
                    "messages "
                    "between nodes on the same host take no time",
-            .default_text = "node i is host i"})
+            .default_text = "node i is host i",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::servers, optional(table(sim::Servers::keys()), "each node is a host"),
            {.name = "servers",
             .doc = "puts consecutive nodes into servers, which are the hosts of the fabric; it "
-                   "makes `flows` the default of `sharing`"})
+                   "makes `flows` the default of `sharing`",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::nccl, optional(table(sim::NcclRates::keys()), with_link),
            {.name = "nccl",
             .doc = "performance of `nccl`, `pipelined_ring` and a script's NCCL collectives, if it "
                    "differs from that of single messages. Overriding a profile's `latency` or "
-                   "`bandwidth` also discards its values for this key"})
+                   "`bandwidth` also discards its values for this key",
+            .affects = Affects::kTime})
       .add(&NetworkConfig::transport, optional(table(sim::NcclTransport::keys()), with_link),
            {.name = "transport",
-            .doc = "how NCCL moves data over the link, for `collective = \"nccl\"` and scripts"})
+            .doc = "how NCCL moves data over the link, for `collective = \"nccl\"` and scripts",
+            .affects = Affects::kTime})
       .check([](NetworkConfig& network, const Given& given) {
         const bool needs_flows = network.servers || network.upload ||
                                  std::holds_alternative<sim::StoreFabric>(network.fabric);
@@ -436,13 +456,15 @@ Fields<ClusterConfig> client_keys() {
             .doc =
                 "total number of clients for client sampling (partial participation) in federated "
                 "learning. Each client has its own data shard. After each periodic exchange of the "
-                "algorithm, one client per node is sampled and receives the model"})
+                "algorithm, one client per node is sampled and receives the model",
+            .affects = Affects::kTraining})
       .add(&ClusterConfig::participants,
            list_of(list_of(integer<int>(0, topologies::kMaxNodes - 1))),
            {.name = "participants",
             .doc = "the clients of each round, instead of sampled ones: for each round, a list "
                    "with the client of each node; it is repeated if the run has more rounds",
-            .default_text = "sampled uniformly"})
+            .default_text = "sampled uniformly",
+            .affects = Affects::kTraining})
       .add(&ClusterConfig::client_speeds,
            optional(sim::ClientSpeedsConfig::format(), "speeds belong to the nodes"),
            {.name = "client_speeds",
@@ -451,7 +473,8 @@ Fields<ClusterConfig> client_keys() {
       .add(&ClusterConfig::client_state, sim::PrivateState::format(),
            {.name = "client_state",
             .doc = "the part of the model that belongs to each client, as in FedBN or FedPer; with "
-                   "client sampling, it follows the client from node to node"});
+                   "client sampling, it follows the client from node to node",
+            .affects = Affects::kTraining});
 }
 
 }  // namespace
@@ -460,7 +483,9 @@ Format<ClusterConfig> cluster_format() {
   Fields<ClusterConfig> fields;
   fields
       .add(&ClusterConfig::device, one_or_list(device(), "each node"),
-           {.name = "device", .doc = "the simulated GPU or CPU of each node"})
+           {.name = "device",
+            .doc = "the simulated GPU or CPU of each node",
+            .affects = Affects::kTime})
       .add(&ClusterConfig::precision,
            choice<std::optional<sim::Precision>>({{"auto", std::nullopt},
                                                   {"float32", sim::Precision::kFloat32},
@@ -470,23 +495,30 @@ Format<ClusterConfig> cluster_format() {
             .doc = "precision in which the simulated device runs float32 matrix products; `mixed`: "
                    "mixed precision (AMP) with 16 bits, which also halves memory traffic; `auto`: "
                    "that of `workload.precision`, with TF32 for convolutions and recurrent layers "
-                   "as in PyTorch, if the device supports them. Affects only simulated time"})
+                   "as in PyTorch, if the device supports them. Affects only simulated time",
+            .affects = Affects::kTime})
       .add(&ClusterConfig::step_time, optional(step_time(), "modeled from counted work and device"),
-           {.name = "step_time", .doc = "compute time of a local step; overrides the modeled time"})
+           {.name = "step_time",
+            .doc = "compute time of a local step; overrides the modeled time",
+            .affects = Affects::kTime})
       .add(&ClusterConfig::message_size, optional(message_size(), "all parameters"),
            {.name = "message_size",
             .doc = "size of a message with all parameters; a script's messages grow by the ratio "
-                   "of this size to that of its parameters"})
+                   "of this size to that of its parameters",
+            .affects = Affects::kTime})
       .add(&ClusterConfig::jitter,
            all_parts<sim::Distribution>("kind",
                                         "distribution of the factor, sampled per node and step")
                .format({}),
-           {.name = "jitter", .doc = "random factor that multiplies each compute time"})
+           {.name = "jitter",
+            .doc = "random factor that multiplies each compute time",
+            .affects = Affects::kRandomTime})
       .add(&ClusterConfig::stragglers,
            all_parts<sim::Stragglers>("kind", "how the stragglers are selected").format({}),
            {.name = "stragglers",
             .doc = "stragglers: nodes that compute more slowly than their device allows. With more "
-                   "`clients` than nodes, clients are stragglers instead"})
+                   "`clients` than nodes, clients are stragglers instead",
+            .affects = Affects::kRandomTime})
       .add(&ClusterConfig::outages,
            all_parts<sim::OutageConfig>("kind", "when nodes are offline").format({}),
            {.name = "outages",
@@ -502,7 +534,8 @@ Format<ClusterConfig> cluster_format() {
             .doc = "Byzantine nodes, which send corrupted messages or train on poisoned labels; "
                    "losses, consensus distances and evaluations cover only the honest nodes. With "
                    "more `clients` than nodes, clients are Byzantine instead, and metrics cover "
-                   "all nodes"})
+                   "all nodes",
+            .affects = Affects::kTraining})
       .append(client_keys())
       .add(&ClusterConfig::network, network(),
            {.name = "network",

@@ -249,8 +249,9 @@ class Reader {
       return;
     }
     for (std::size_t i = 0; i < array->size(); ++i) {
-      const At here = at.child(std::to_string(i));
       const Value& element = (*array)[i];
+      // An arm that is a source of its own is named by that.
+      const At here = element.place.source == 0 ? at.child(std::to_string(i)) : At{reading_, ""};
       if (element.get<Table>() != nullptr)
         read_arm(element, here, sweep.arms);
       else
@@ -319,9 +320,13 @@ class Reader {
     sweep.tuning = std::move(tuning);
   }
 
+  static std::string in_line(const Place& place) {
+    return place.line == 0 ? "elsewhere" : fmt::format("in line {}", place.line);
+  }
+
   static std::string overlap(const std::string& key, const std::string& other, const Place& place) {
     return key == other ? "is given twice"
-                        : fmt::format("overlaps with {} in line {}", other, place.line);
+                        : fmt::format("overlaps with {} {}", other, in_line(place));
   }
 
   // Rejects an axis that would overwrite a key set by the arm or by an earlier axis.
@@ -335,7 +340,7 @@ class Reader {
         if (is_above(axis->key, key)) {
           const At at{reading_, axis->key};
           at.problem(axis->place,
-                     {.what = fmt::format("replaces {}, set in line {}", key, place.line),
+                     {.what = fmt::format("replaces {}, set {}", key, in_line(place)),
                       .allowed = "give that arm its own axis for this key; an axis that "
                                  "changes a part of another axis's value must come after it"});
         }
@@ -382,11 +387,10 @@ std::vector<const Axis*> tuned_axes(const SweepText& sweep, const Arm& arm) {
   return axes;
 }
 
-SweepText parse_sweep(std::string_view text, const std::string& file) {
-  const Value root = parse_document(text, file);
-  Report report({file});
+SweepText parse_sweep(const Document& document) {
+  Report report(document.sources);
   Reading reading{report, {}};
-  SweepText sweep = Reader(reading).read(root);
+  SweepText sweep = Reader(reading).read(document.root);
   report.throw_if_any();
   return sweep;
 }

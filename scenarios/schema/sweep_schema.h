@@ -4,7 +4,6 @@
 
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "base/description/document.h"
@@ -73,9 +72,9 @@ struct SweepText {
   std::optional<Tuning> tuning;
 };
 
-/// Parses a sweep file. Throws one InputError with all structural problems: unknown keys, empty
+/// Reads a sweep. Throws one InputError with all structural problems: unknown keys, empty
 /// axes, duplicate values or names, and axes that overwrite what another axis or an arm sets.
-SweepText parse_sweep(std::string_view text, const std::string& file);
+SweepText parse_sweep(const description::Document& document);
 
 /// Returns whether `outer` equals or contains `inner`: "phase" is above "phase.0.until".
 bool is_above(const std::string& outer, const std::string& inner);

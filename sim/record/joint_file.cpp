@@ -134,7 +134,7 @@ JointTable write_table(const Handle& file, const JointRuns& runs,
                                    count_up(table.longest));
   for (const results::Column<Row>& column : columns.columns) {
     if (steps && column.name == "step") continue;
-    const Text text{column.name, column.units, column.description};
+    const Text text{column.name, column.measure.units, column.description};
     if (const auto* number = std::get_if<double Row::*>(&column.member))
       write_member(table, text, *number, results::kNone);
     else if (const auto* whole = std::get_if<std::int64_t Row::*>(&column.member))
@@ -181,7 +181,7 @@ void write_joint_metrics(const Handle& file, const JointRuns& runs) {
   for (const auto& column : results::kColumns<results::MetricRow>) {
     const auto* member = std::get_if<std::vector<double> results::MetricRow::*>(&column.member);
     if (member == nullptr) continue;
-    const Text text{column.name, column.units, column.description};
+    const Text text{column.name, column.measure.units, column.description};
     const Shape shape{file_type(0.0), {runs.files.size(), table.longest, names.size()}};
     const Handle dataset = create_dataset(table.group.id(), text, shape);
     write(dataset, text, memory_type(0.0), joint_metrics(table, names, *member).data());

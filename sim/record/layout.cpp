@@ -249,7 +249,7 @@ void create_table(Hdf5Id file, const results::OptionalParts& parts, std::size_t 
     Shape shape{type.id(), {0}, table.chunk_rows};
     if (has_two) shape.extent.push_back(across);
     Handle dataset =
-        create_dataset(group.id(), {column.name, column.units, column.description}, shape);
+        create_dataset(group.id(), {column.name, column.measure.units, column.description}, shape);
     if (has_two) attach_scale(dataset.id(), open_scale(group.id(), std::string(table.across)), 1);
     if (scale) {
       attach_scale(dataset.id(), scale, 0);

@@ -496,4 +496,9 @@ StoredModel read_model(const std::filesystem::path& path, const std::optional<st
   return model;
 }
 
+std::string status_text(const ResultSummary& summary) {
+  return std::string(summary.killed() && !summary.is_complete() ? "killed"
+                                                                : to_string(summary.status));
+}
+
 }  // namespace consim::results

@@ -41,7 +41,11 @@ struct ResultSummary {
 
   /// Whether the run was killed. `repair` then closes the file.
   bool killed() const { return access == Access::kSwmr && !writer_alive; }
+  bool is_complete() const { return status == Status::kComplete; }
 };
+
+/// Returns the status as it is shown: as stored, or "killed".
+std::string status_text(const ResultSummary& summary);
 
 struct ResultFile {
   ResultSummary summary;

@@ -30,10 +30,39 @@ inline constexpr std::size_t kValueNameWidth = 1000;
 /// those of earlier versions. Where a column is absent, rows hold NaN or kNotCounted.
 enum class Presence : std::uint8_t { kAlways, kWithEstimates, kAdded };
 
+/// Whether higher or lower values are better. kNeither applies to distances and norms.
+enum class Better : std::uint8_t { kNeither, kMore, kLess };
+/// kLocalTest stands for the tests of the nodes' own models.
+enum class Samples : std::uint8_t { kOther, kTest, kLocalTest };
+/// A fraction is shown in percent. A loss is a value of the loss function, which users may replace.
+enum class Score : std::uint8_t { kOther, kFraction, kLoss };
+
+/// What a column measures. Tables, figures, studies and comparisons decide by this declaration.
+struct Measure {
+  constexpr Measure(const char* its_units = "1", Better direction = Better::kNeither)
+      : units(its_units), better(direction) {}
+  constexpr Measure(Score kind, Better direction, Samples scored)
+      : units("1"), better(direction), score(kind), samples(scored) {}
+
+  std::string_view units;  ///< "s", "ns", "B" or "1"
+  Better better;
+  Score score = Score::kOther;
+  Samples samples = Samples::kOther;
+};
+inline constexpr Measure kSeconds{"s", Better::kLess}, kTraffic{"B", Better::kLess},
+    kTrainLoss{Score::kLoss, Better::kLess, Samples::kOther},
+    kTestLoss{Score::kLoss, Better::kLess, Samples::kTest},
+    kLocalLoss{Score::kLoss, Better::kLess, Samples::kLocalTest},
+    kTrainAccuracy{Score::kFraction, Better::kMore, Samples::kOther},
+    kTestAccuracy{Score::kFraction, Better::kMore, Samples::kTest},
+    kLocalAccuracy{Score::kFraction, Better::kMore, Samples::kLocalTest},
+    kTestMetric{Score::kOther, Better::kNeither, Samples::kTest},
+    kLocalMetric{Score::kOther, Better::kNeither, Samples::kLocalTest};
+
 template <class Row>
 struct Column {
   std::string_view name;
-  std::string_view units;  ///< "s", "ns", "B" or "1"
+  Measure measure;
   std::string_view description;
   std::variant<double Row::*, std::int64_t Row::*, std::string Row::*, std::vector<double> Row::*>
       member;
@@ -113,9 +142,9 @@ template <>
 inline constexpr auto kColumns<StepRow> = std::to_array<Column<StepRow>>({
     {"step", "1", "logical steps done, from 1", &StepRow::step},
     {"epoch", "1", "passes over the training data", &StepRow::epoch},
-    {"simulated_time", "s", "when the last node finished the step", &StepRow::simulated_time},
+    {"simulated_time", kSeconds, "when the last node finished the step", &StepRow::simulated_time},
     {"learning_rate", "1", "learning rate of the step", &StepRow::learning_rate},
-    {"train_loss", "1", "mean loss of the nodes' mini-batches", &StepRow::train_loss},
+    {"train_loss", kTrainLoss, "mean loss of the nodes' mini-batches", &StepRow::train_loss},
     {"consensus_distance", "1", "sqrt((1/n) sum norm(x_i - mean)^2) at the end of the step",
      &StepRow::consensus_distance},
     {"consensus_distance_before_mixing", "1", "consensus distance before the mixing",
@@ -128,7 +157,7 @@ inline constexpr auto kColumns<StepRow> = std::to_array<Column<StepRow>>({
      &StepRow::local_gradient_norm},
     {"update_norm", "1", "norm of the change of the averaged parameters", &StepRow::update_norm},
     {"gossip_rounds", "1", "exchanges with neighbors in the step", &StepRow::gossip_rounds},
-    {"bytes_sent", "B", "bytes sent by all nodes since the start", &StepRow::bytes_sent},
+    {"bytes_sent", kTraffic, "bytes sent by all nodes since the start", &StepRow::bytes_sent},
     {"target_distance", "1", "target of the consensus control; 0: exact averages; NaN: no target",
      &StepRow::target_distance},
     {"parameter_norm", "1", "norm of the averaged parameters", &StepRow::parameter_norm},
@@ -204,33 +233,36 @@ inline constexpr auto kColumns<EvaluationRow> = std::to_array<Column<EvaluationR
     {"step", "1", "logical steps done when the averaged model was evaluated, from 0",
      &EvaluationRow::step},
     {"epoch", "1", "passes over the training data", &EvaluationRow::epoch},
-    {"simulated_time", "s", "when the last node finished the step", &EvaluationRow::simulated_time},
-    {"train_loss", "1", "loss of the averaged model on training samples",
+    {"simulated_time", kSeconds, "when the last node finished the step",
+     &EvaluationRow::simulated_time},
+    {"train_loss", kTrainLoss, "loss of the averaged model on training samples",
      &EvaluationRow::train_loss},
-    {"train_accuracy", "1", "fraction of training samples classified correctly",
+    {"train_accuracy", kTrainAccuracy, "fraction of training samples classified correctly",
      &EvaluationRow::train_accuracy},
-    {"test_loss", "1", "loss of the averaged model on the test samples", &EvaluationRow::test_loss},
-    {"test_accuracy", "1", "fraction of test samples classified correctly",
+    {"test_loss", kTestLoss, "loss of the averaged model on the test samples",
+     &EvaluationRow::test_loss},
+    {"test_accuracy", kTestAccuracy, "fraction of test samples classified correctly",
      &EvaluationRow::test_accuracy},
-    {"local_test_accuracy_mean", "1", "mean test accuracy of the nodes' own models",
+    {"local_test_accuracy_mean", kLocalAccuracy, "mean test accuracy of the nodes' own models",
      &EvaluationRow::local_test_accuracy_mean},
-    {"local_test_accuracy_min", "1", "lowest test accuracy of the nodes' own models",
+    {"local_test_accuracy_min", kLocalAccuracy, "lowest test accuracy of the nodes' own models",
      &EvaluationRow::local_test_accuracy_min},
-    {"local_test_accuracy_max", "1", "highest test accuracy of the nodes' own models",
+    {"local_test_accuracy_max", kLocalAccuracy, "highest test accuracy of the nodes' own models",
      &EvaluationRow::local_test_accuracy_max},
     {"mean_model_gradient_norm", "1",
      "norm of the gradient of the averaged model on run.gradient_samples training samples",
      &EvaluationRow::mean_model_gradient_norm, Presence::kAdded},
-    {"generalization_gap", "1", "train_accuracy - test_accuracy",
-     &EvaluationRow::generalization_gap, Presence::kAdded},
-    {"test_bleu", "1", "BLEU score of the translated test sentences, 0 to 100",
-     &EvaluationRow::test_bleu, Presence::kAdded},
-    {"test_perplexity", "1",
+    {"generalization_gap", Measure(Score::kFraction, Better::kNeither, Samples::kTest),
+     "train_accuracy - test_accuracy", &EvaluationRow::generalization_gap, Presence::kAdded},
+    {"test_bleu", Measure(Score::kOther, Better::kMore, Samples::kTest),
+     "BLEU score of the translated test sentences, 0 to 100", &EvaluationRow::test_bleu,
+     Presence::kAdded},
+    {"test_perplexity", Measure(Score::kOther, Better::kLess, Samples::kTest),
      "perplexity of a language model: exp of the mean test cross-entropy per token",
      &EvaluationRow::test_perplexity, Presence::kAdded},
-    {"test_top5_accuracy", "1", "top-5 accuracy on the test samples",
+    {"test_top5_accuracy", kTestAccuracy, "top-5 accuracy on the test samples",
      &EvaluationRow::test_top5_accuracy, Presence::kAdded},
-    {"local_test_accuracy_before_mixing", "1",
+    {"local_test_accuracy_before_mixing", kLocalAccuracy,
      "mean test accuracy of the nodes' own models before the step's mixing",
      &EvaluationRow::local_test_accuracy_before_mixing, Presence::kAdded},
     {"hessian_eigenvalue", "1",
@@ -240,20 +272,20 @@ inline constexpr auto kColumns<EvaluationRow> = std::to_array<Column<EvaluationR
      Presence::kAdded},
     {"hessian_trace_error", "1", "standard error of hessian_trace",
      &EvaluationRow::hessian_trace_error, Presence::kAdded},
-    {"bytes_sent", "B", "bytes sent by all nodes since the start", &EvaluationRow::bytes_sent,
+    {"bytes_sent", kTraffic, "bytes sent by all nodes since the start", &EvaluationRow::bytes_sent,
      Presence::kAdded},
     {"round", "1", "rounds done, with the fraction of the current one", &EvaluationRow::round,
      Presence::kAdded},
-    {"local_test_accuracy_weighted", "1",
+    {"local_test_accuracy_weighted", kLocalAccuracy,
      "mean test accuracy of the nodes' own models, weighted by their test samples",
      &EvaluationRow::local_test_accuracy_weighted, Presence::kAdded},
-    {"local_test_loss_mean", "1", "mean test loss of the nodes' own models",
+    {"local_test_loss_mean", kLocalLoss, "mean test loss of the nodes' own models",
      &EvaluationRow::local_test_loss_mean, Presence::kAdded},
-    {"local_test_loss_min", "1", "lowest test loss of the nodes' own models",
+    {"local_test_loss_min", kLocalLoss, "lowest test loss of the nodes' own models",
      &EvaluationRow::local_test_loss_min, Presence::kAdded},
-    {"local_test_loss_max", "1", "highest test loss of the nodes' own models",
+    {"local_test_loss_max", kLocalLoss, "highest test loss of the nodes' own models",
      &EvaluationRow::local_test_loss_max, Presence::kAdded},
-    {"local_test_loss_weighted", "1",
+    {"local_test_loss_weighted", kLocalLoss,
      "mean test loss of the nodes' own models, weighted by their test samples",
      &EvaluationRow::local_test_loss_weighted, Presence::kAdded},
 });
@@ -309,9 +341,9 @@ inline constexpr auto kColumns<NodeEvaluationRow> = std::to_array<Column<NodeEva
     {"theta", "1", "norm(sum_j w_ij x_j - x_i) before the first exchange",
      &NodeEvaluationRow::theta},
     {"distance", "1", "norm(x_i - mean) at the end of the step", &NodeEvaluationRow::distance},
-    {"local_test_accuracy", "1", "test accuracy of the node's own model",
+    {"local_test_accuracy", kLocalAccuracy, "test accuracy of the node's own model",
      &NodeEvaluationRow::local_test_accuracy},
-    {"local_test_accuracy_before_mixing", "1",
+    {"local_test_accuracy_before_mixing", kLocalAccuracy,
      "test accuracy of the node's own model before the step's mixing",
      &NodeEvaluationRow::local_test_accuracy_before_mixing, Presence::kAdded},
 });
@@ -331,12 +363,14 @@ struct MetricRow {
 template <>
 inline constexpr auto kColumns<MetricRow> = std::to_array<Column<MetricRow>>({
     {"step", "1", "logical steps done", &MetricRow::step},
-    {"test", "1", "metric of the averaged model on the test samples", &MetricRow::test},
-    {"local_test_mean", "1", "mean of the metric over the nodes' own models",
+    {"test", kTestMetric, "metric of the averaged model on the test samples", &MetricRow::test},
+    {"local_test_mean", kLocalMetric, "mean of the metric over the nodes' own models",
      &MetricRow::local_test_mean},
-    {"local_test_min", "1", "its lowest value among the nodes", &MetricRow::local_test_min},
-    {"local_test_max", "1", "its highest value among the nodes", &MetricRow::local_test_max},
-    {"local_test_weighted", "1", "its mean over the nodes, weighted by their test samples",
+    {"local_test_min", kLocalMetric, "its lowest value among the nodes",
+     &MetricRow::local_test_min},
+    {"local_test_max", kLocalMetric, "its highest value among the nodes",
+     &MetricRow::local_test_max},
+    {"local_test_weighted", kLocalMetric, "its mean over the nodes, weighted by their test samples",
      &MetricRow::local_test_weighted, Presence::kAdded},
 });
 
@@ -365,14 +399,14 @@ inline constexpr auto kColumns<PhaseRow> = std::to_array<Column<PhaseRow>>({
     {"max_consensus_distance_after_mixing", "1",
      "maximum consensus distance after mixing: Xi_max, which fraction_of_max refers to",
      &PhaseRow::max_consensus_distance_after_mixing, Presence::kAdded},
-    {"simulated_seconds", "s",
+    {"simulated_seconds", kSeconds,
      "simulated time from the end of the previous phase to the end of this one",
      &PhaseRow::simulated_seconds, Presence::kAdded},
-    {"bytes_sent", "B", "bytes sent by all nodes during the phase", &PhaseRow::bytes_sent,
+    {"bytes_sent", kTraffic, "bytes sent by all nodes during the phase", &PhaseRow::bytes_sent,
      Presence::kAdded},
     {"distance_tests", "1", "tests of the consensus distance in the phase",
      &PhaseRow::distance_tests, Presence::kAdded},
-    {"test_accuracy", "1", "test accuracy in the last evaluation of the phase",
+    {"test_accuracy", kTestAccuracy, "test accuracy in the last evaluation of the phase",
      &PhaseRow::test_accuracy, Presence::kAdded},
 });
 
@@ -388,12 +422,12 @@ struct NodeRow {
 template <>
 inline constexpr auto kColumns<NodeRow> = std::to_array<Column<NodeRow>>({
     {"node", "1", "number of the node, from 0", &NodeRow::node},
-    {"compute_seconds", "s", "simulated time spent computing", &NodeRow::compute_seconds},
-    {"communication_seconds", "s", "simulated time spent communicating without computing",
+    {"compute_seconds", kSeconds, "simulated time spent computing", &NodeRow::compute_seconds},
+    {"communication_seconds", kSeconds, "simulated time spent communicating without computing",
      &NodeRow::communication_seconds},
-    {"idle_seconds", "s", "simulated time spent waiting", &NodeRow::idle_seconds},
-    {"bytes_sent", "B", "bytes sent by the node", &NodeRow::bytes_sent},
-    {"bytes_received", "B", "bytes received by the node", &NodeRow::bytes_received},
+    {"idle_seconds", kSeconds, "simulated time spent waiting", &NodeRow::idle_seconds},
+    {"bytes_sent", kTraffic, "bytes sent by the node", &NodeRow::bytes_sent},
+    {"bytes_received", kTraffic, "bytes received by the node", &NodeRow::bytes_received},
     {"steps", "1", "local steps that the node finished", &NodeRow::steps},
     {"peak_memory", "B",
      "peak of the tensors on the node's device; only for scripts whose operators are counted",
@@ -412,11 +446,11 @@ inline constexpr auto kColumns<ClientRow> = std::to_array<Column<ClientRow>>({
     {"rounds", "1", "rounds for which the client has been sampled", &ClientRow::rounds},
     {"test_samples", "1", "samples, or tokens, on which its model was last evaluated",
      &ClientRow::test_samples},
-    {"local_test_accuracy", "1", "test accuracy of the client's own model in that evaluation",
-     &ClientRow::local_test_accuracy},
-    {"local_test_loss", "1", "test loss of that model", &ClientRow::local_test_loss,
+    {"local_test_accuracy", kLocalAccuracy,
+     "test accuracy of the client's own model in that evaluation", &ClientRow::local_test_accuracy},
+    {"local_test_loss", kLocalLoss, "test loss of that model", &ClientRow::local_test_loss,
      Presence::kAdded},
-    {"local_test", "1", "each custom metric of that model, if the run has any",
+    {"local_test", kLocalMetric, "each custom metric of that model, if the run has any",
      &ClientRow::local_test, Presence::kAdded},
 });
 

@@ -2,7 +2,7 @@
 // and the reader both follow it, and a test compares docs/result-file.md with it.
 //
 //   for (const Column<StepRow>& column : table_of<StepRow>().columns) {
-//     fmt::print("{} [{}]: {}\n", column.name, column.units, column.description);
+//     fmt::print("{} [{}]: {}\n", column.name, column.measure.units, column.description);
 //   }
 //
 // A table is a group of datasets of equal length. Its first column is the group's dimension scale.

@@ -4,6 +4,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/errors.h"
+#include "sim/results/schema.h"
 
 namespace consim::analysis {
 BOOST_AUTO_TEST_SUITE(quantities)
@@ -201,6 +202,34 @@ BOOST_AUTO_TEST_CASE(names_that_no_result_has_are_told_with_the_nearest) {
 }
 
 }  // namespace
+
+// measure_of() relies on it.
+BOOST_AUTO_TEST_CASE(columns_of_the_same_name_declare_the_same) {
+  results::for_each_table([]<class Row>(std::vector<Row> results::ResultFile::*) {
+    for (const auto& column : results::table_of<Row>().columns) {
+      const results::Measure own = column.measure,
+                             found = measure_of({.column = std::string(column.name)});
+      BOOST_TEST((own.units == found.units && own.better == found.better &&
+                  own.score == found.score && own.samples == found.samples),
+                 column.name);
+    }
+  });
+}
+
+BOOST_AUTO_TEST_CASE(the_time_to_a_test_score_depends_on_the_test_samples) {
+  const auto samples = [](const char* name) { return measure_of(parse_quantity(name)).samples; };
+  BOOST_TEST((samples("simulated_time@test_accuracy>=0.9") == results::Samples::kTest));
+  BOOST_TEST((samples("simulated_time@train_loss<=0.1") == results::Samples::kOther));
+}
+
+BOOST_AUTO_TEST_CASE(a_name_declares_nothing) {
+  for (const char* name :
+       {"step_value[latest_loss]", "evaluation_value[test_accuracy]", "clients/test_samples"}) {
+    const Quantity quantity = parse_quantity(name);
+    BOOST_TEST((better(quantity) == Better::kNeither && !is_fraction(quantity)), name);
+    BOOST_TEST((measure_of(quantity).samples == results::Samples::kOther), name);
+  }
+}
 
 BOOST_AUTO_TEST_SUITE_END()
 }  // namespace consim::analysis

@@ -244,8 +244,7 @@ class Clocks(ChoiceTest):
         keys = ADAM | {"optimizer.clip_norm": 0.5}
         expected = self.study(keys)["arms"][-1]["values"]
         sweep = self.out / "study-sweep.toml"
-        name = 'name = "all-reduce-gradients"\n'
-        sweep.write_text(sweep.read_text().replace(name, name + "set.optimizer.clip_after_average = false\n"))
+        sweep.write_text(sweep.read_text() + "optimizer.clip_after_average = false\n")  # in the last arm's set
         for path in self.out.glob("all-reduce-gradients*"):
             path.unlink()
         self.run_ok("batch", sweep, "-o", self.out)

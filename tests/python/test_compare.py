@@ -115,6 +115,19 @@ class Comparisons(InFolder):
         self.assertEqual(list(self.folder.glob("out/*/slow-*-test*")), [])
         self.assertRegex(" ".join(answer.caveats), "slow: the butterfly all-reduce was checked with")
 
+    def test_an_arm_that_is_named_like_the_baseline_lends_it_no_code(self):
+        arms = {"ddp": {"loss": lambda *pair: 2 * F.cross_entropy(*pair), "axes": {"optimizer.momentum": [0.5]}}}
+        with self.assertRaisesRegex(consim.InputError, "ddp,momentum=0.5 has its own loss"):
+            consim.compare(SCENARIO, arms=arms, **TASK, **SMALL, metric="test_loss", output_dir="out")
+
+    def test_the_local_models_are_evaluated_however_their_metric_is_written(self):
+        more = {**SMALL, "arms": {"gossip": {}}, "lengths": [1], "rates": [0.1], "output_dir": "out"}
+        long, short = (
+            consim.compare(SCENARIO, **TASK, **more, metric=group + "local_test_accuracy_mean").table
+            for group in ("evaluations/", "")
+        )
+        self.assertTrue(short.equals(long))
+
     def test_the_command_and_an_executor_give_the_same_answer(self):
         with open("ring.toml", "w") as file:
             file.write(consim._engine.toml(QUADRATIC))

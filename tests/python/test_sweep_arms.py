@@ -161,6 +161,8 @@ class OwnCode(InFolder):
             ({"a": {"algorithm": Sometimes}}, "arms: a: algorithm: found a value of type"),
             ({"a": {**DDP, "rule": Sometimes}}, 'arms: a: algorithm.kind: found "allreduce" although a rule'),
             ({"a": {}, "b": {"topology.nodse": 4}, "c": {}}, "arms: b: topology.nodse: .*nodes"),
+            ({"a": {"params.x": '{ name = "c", set = ', "run.stpes": 1}}, "arms: a: run.stpes: "),
+            ({"a": {"seed": 1, "axes": {"seed": [2]}}}, "arms: a: seed: replaces seed, set elsewhere"),
             ({"a": {}, "b": {"axes": {"seed": []}}}, "arms: b: axes.seed: "),
         ]:
             with self.subTest(expected), self.assertRaisesRegex(consim.InputError, f"^{expected}"):
@@ -197,6 +199,11 @@ class Names(InFolder):
         with warned():
             done = consim.sweep(QUADRATIC, arms={"adam": {"optimizer": {"kind": "adam"}}}, tune=GRID, output_dir="a")
         self.assertEqual((list(done.tuned), len(done.trials)), (["adam"], 3))
+
+    def test_a_value_that_mentions_the_learning_rate_doesnt_end_its_tuning(self):
+        arms = {"adam": {"optimizer": {"kind": "adam"}, "name": "learning_rate"}}
+        with warned():
+            self.assertEqual(len(consim.sweep(QUADRATIC, arms=arms, tune=GRID, output_dir="a").trials), 3)
 
     def test_the_name_of_a_scenario_survives_tuning(self):
         for name, rule in {"baseline": None, "proposed": Sometimes}.items():

@@ -1,6 +1,7 @@
 consim_add_test(run SOURCES problems.cpp stored_results.cpp plan.cpp
   LINK consim::run consim::models)
-consim_add_test(schedule SOURCES schedule.cpp gpu_assignment.cpp LINK consim::experiments consim::models)
+consim_add_test(schedule SOURCES schedule.cpp gpu_assignment.cpp cluster_keys.cpp
+  LINK consim::experiments consim::models)
 
 if(CONSIM_TORCH)
   consim_add_test(execution SOURCES execution.cpp LINK consim::run consim::models LABELS training)

@@ -161,7 +161,7 @@ BOOST_AUTO_TEST_CASE(every_example_is_a_sweep) {
   for (const auto& entry :
        std::filesystem::directory_iterator(CONSIM_SOURCE_DIR "/scenarios/sweeps"))
     BOOST_TEST_CONTEXT(entry.path()) {
-      BOOST_TEST(load_sweep(entry.path(), "out").size() > 1u);
+      BOOST_TEST(load_sweep({entry.path(), "out"}).size() > 1u);
       ++examples;
     }
   BOOST_TEST(examples >= 2);

@@ -26,7 +26,7 @@ struct Files {
     folder.write("s.toml", "base = \"base.toml\"\n" + sweep);
   }
   std::vector<SweepPoint> points() const {
-    return load_sweep(folder.path() / "s.toml", folder.path() / "out");
+    return load_sweep({folder.path() / "s.toml", folder.path() / "out"});
   }
   /// All problems, a line each, without the folder.
   std::string problems() const {

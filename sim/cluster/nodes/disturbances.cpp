@@ -29,6 +29,7 @@ std::int64_t failures(const Loss& loss, std::uint64_t seed, const MessagePlace& 
   return loss.kind == Loss::Kind::kResent || is_reliable ? k : std::min<std::int64_t>(k, 1);
 }
 
+// Without a probability, the other keys leave the training as it is.
 description::Fields<Loss> Loss::keys() {
   using namespace description;
   Fields<Loss> fields;
@@ -40,13 +41,15 @@ description::Fields<Loss> Loss::keys() {
             .doc = "how message loss is handled; `resent`: a lost message is retransmitted after "
                    "the timeout; `messages`: it is dropped, and the receiver uses its own "
                    "parameters instead; `links`: like `messages`, but the message in the opposite "
-                   "direction is lost too"})
+                   "direction is lost too",
+            .affects = Affects::kTime})
       .add(&Loss::probability, number({.least = 0, .most = 0.9}),
            {.name = "probability", .doc = "probability that a message is lost"})
       .add(&Loss::timeout, duration(Zero::kAllowed),
            {.name = "timeout",
             .doc = "time after a lost message's expected arrival until it is retransmitted or "
-                   "dropped"});
+                   "dropped",
+            .affects = Affects::kTime});
   return fields;
 }
 

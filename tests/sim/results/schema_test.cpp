@@ -37,7 +37,7 @@ class Page {
     for (const Column<Row>& column : table_of<Row>().columns) {
       std::string what(column.description);
       if (column.presence == Presence::kWithEstimates) what += " (with estimates)";
-      lines += line(column.name, column.units, what);
+      lines += line(column.name, column.measure.units, what);
     }
     put(fmt::format("### /{}: {}\n", table_of<Row>().group, table_of<Row>().description),
         "| column | units | |\n", lines);

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 import torch
 
 from consim import _engine
+from consim._output.status import Status
 from consim.launcher import wire
 from consim.launcher._coordinator import gpus
 from consim.launcher._coordinator.copies import Copies
@@ -36,7 +37,7 @@ MAX_WAIT, MAX_WAIT_WITH_CHILDREN = (10.0, 60.0), (30.0, 1800.0)
 MAX_ALONE = 1800.0  # seconds for which the first process may be idle before any rank joins, as in PyTorch's timeout
 MAX_BLOCKED = 120.0  # seconds for which a rank may stop the simulated time while all processes are idle
 
-_INTERRUPTED = "interrupted", "stopped by a signal"
+_INTERRUPTED = Status.INTERRUPTED, "stopped by a signal"
 _FROM_CHILD = "consim doesn't simulate communication from a child process of a rank; use a thread"
 _START_ALL = "if rank 0 waits for the others, give the script an argument with {rank}, which starts all ranks at once"
 _SUBPROCESS = "; ranks that are started with subprocess aren't simulated, so launch their script or use multiprocessing"
@@ -113,7 +114,7 @@ class Coordinator:
 
     def execute(self) -> None:
         self._run.open(str(torch.__version__))
-        status, reason = "failed", "internal error"
+        status, reason = Status.FAILED, "internal error"
         try:
             with contextlib.ExitStack() as stack:
                 stack.callback(torch.set_num_threads, torch.get_num_threads())
@@ -126,21 +127,21 @@ class Coordinator:
                 self._listener = stack.enter_context(socket.socket(socket.AF_UNIX))
                 self._processes = stack.enter_context(contextlib.closing(Processes()))
                 status, reason = self._serve()
-            if status == "complete" and self._table.has_diverged:
-                status, reason = "diverged", "the parameters aren't finite"
+            if status is Status.COMPLETE and self._table.has_diverged:
+                status, reason = Status.DIVERGED, "the parameters aren't finite"
         except (Failure, _engine.InputError, OSError) as failure:
             is_stopping = _engine.signal_is_pending()  # a scheduler's signal may have ended the ranks too
-            status, reason = _INTERRUPTED if is_stopping else ("failed", str(failure))
+            status, reason = _INTERRUPTED if is_stopping else (Status.FAILED, str(failure))
         finally:
             reason = reason.encode(errors="replace").decode()
             self._run.set_message_size(self._run.settings()["message_size"] or self._table.model_bytes)
-            self._run.close(status, reason, self._table.steps, self._table.parameters)
+            self._run.close(status.value, reason, self._table.steps, self._table.parameters)
 
     def _disconnect(self) -> None:
         for rank in self._connected.values():
             rank.connection.close()
 
-    def _serve(self) -> tuple[str, str]:
+    def _serve(self) -> tuple[Status, str]:
         with wire.address(self._processes.folder) as path:
             self._listener.bind(path)
         self._listener.listen(self._size + 1)
@@ -157,7 +158,7 @@ class Coordinator:
                     self._table.note("cluster.step_time applies to steps, but no backward pass led to an update")
                 copies = self._run.settings()["ranks"] // self._size
                 self._outcome.finish(self._table.steps, copies, self._table.largest_parameter)
-                return "complete", ""
+                return Status.COMPLETE, ""
             is_finished = self._advance()
             if problem := self._run.check_output():
                 raise Failure(problem)
@@ -276,11 +277,11 @@ class Coordinator:
             if rank.wanted is not None and (number, rank.wanted) in self._exchange.delivered:
                 rank.reply(self._exchange.delivered.pop((number, rank.wanted)))
                 rank.wanted = None
-        if state == "deadlocked":
+        if state is _engine.ReplayState.DEADLOCKED:
             raise Failure(self._deadlock())
-        if state == "exhausted":
+        if state is _engine.ReplayState.TIME_EXHAUSTED:
             raise Failure("simulated time has reached its limit of 146 years")
-        return bool(state == "finished")
+        return state is _engine.ReplayState.FINISHED
 
     def _continue_races(self) -> bool:
         """Ends the races whose polls are answered, or polls again. Returns whether there are new polls."""
