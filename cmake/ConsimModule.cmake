@@ -60,7 +60,7 @@ function(consim_embed source function header)
 endfunction()
 
 function(consim_add_module name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "KIND" "HEADERS;INTERNAL;SOURCES;PUBLIC;PRIVATE")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "KIND" "HEADERS;SOURCES;PUBLIC;PRIVATE")
   if(NOT arg_KIND)
     set(arg_KIND STATIC)
   endif()
@@ -75,7 +75,7 @@ function(consim_add_module name)
 
   # The header set has its own target, since CMake would otherwise install all of it with the library.
   add_library(${target}_interface INTERFACE)
-  target_sources(${target}_interface INTERFACE FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}" FILES ${arg_HEADERS} ${arg_INTERNAL})
+  target_sources(${target}_interface INTERFACE FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}" FILES ${arg_HEADERS})
   target_link_libraries(${target}_interface INTERFACE ${target})
   set_target_properties(${target}_interface PROPERTIES VERIFY_INTERFACE_HEADER_SETS ON)
 endfunction()

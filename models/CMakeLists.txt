@@ -9,7 +9,7 @@ consim_add_module(models
           kernels/product.h kernels/selection.h
           partitions/dealing.h ${partitions_headers}
           files/data_file_keys.h files/data_files.h files/packed_file.h files/npy_file.h
-  INTERNAL installed_gpus.h
+          installed_gpus.h
   SOURCES batch_assembly.cpp clients.cpp dataset.cpp download.cpp loss.cpp model_learner.cpp module_file.cpp network.cpp
           network_learner.cpp draws.cpp operator_work.cpp partition.cpp quadratic.cpp sample_plan.cpp samples.cpp subwords.cpp ${datasets_sources} "${digits}"
           installed_gpus.cpp partitions/dealing.cpp ${partitions_sources}

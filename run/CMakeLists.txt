@@ -13,7 +13,6 @@ consim_add_module(run
     notes/fabric_notes.h notes/algorithm_notes.h notes/notes.h notes/unused_keys.h
     ending.h execute.h forecast.h memory.h options.h plan.h problems.h result_header.h script.h with_pilots.h
     timing/gossip_time.h timing/retiming.h
-  INTERNAL
     inputs/scenario_source.h inputs/shareable.h inputs/stored_run.h
     assembly/client_owners.h assembly/client_results.h assembly/client_rounds.h assembly/private_state.h
     assembly/outer_layers.h assembly/overlap.h assembly/tied_names.h notes/range_note.h
@@ -47,7 +46,6 @@ consim_use_profile(consim_run support)
 consim_add_module(experiments
   HEADERS
     batch/halving.h batch/plan.h batch/tuned_batch.h batch/tuning.h
-  INTERNAL
     timing/calibration.h timing/measured_steps.h timing/nccl_tests.h timing/step_profile.h timing/topology_ranking.h
     timing/remedies.h timing/suggested_keys.h timing/what_if.h
     batch/gpu_assignment.h batch/schedule.h batch/shared_folder.h batch/sweep_notes.h

@@ -5,7 +5,6 @@ consim_add_module(scenarios
   HEADERS
     config/halving.h config/lock_step_obstacle.h config/given_keys.h config/scenario.h
     loading/control_references.h loading/examples.h loading/key_docs.h loading/load.h loading/sweep.h
-  INTERNAL
     loading/renames.h loading/stored.h
     schema/contradictions.h schema/scenario_schema.h schema/secrets.h schema/sweep_schema.h
   SOURCES

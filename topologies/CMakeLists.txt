@@ -35,7 +35,7 @@ consim_add_module(topologies
     families/torus.h
     files/graph_file.h
     files/mixing_file.h
-  INTERNAL files/table_layout.h
+    files/table_layout.h
   SOURCES
     contraction.cpp
     dense.cpp

@@ -1,7 +1,7 @@
 """Every public header compiles on its own, and every header of a module's folder is public or marked private.
 
 A header is public when its module's HEADERS names it. A private header is one that only its own module includes; it is
-left out of HEADERS and INTERNAL.
+left out of HEADERS.
 
 Headers share most of their includes, so the compiler is started only once. After parsing a header, it forks once for
 each header that includes it (branches.c), and each child continues with its own header. A child has parsed nothing that

@@ -124,13 +124,12 @@ def _listed_parts(root: pathlib.Path, folder: pathlib.PurePath, header: str, par
 
 
 def _module(folder: pathlib.PurePath, listfile: str, words: list[str]) -> Module:
-    lists: dict[str, list[str]] = {kind: [] for kind in ("HEADERS", "INTERNAL", "SOURCES", "PUBLIC", "PRIVATE", "KIND")}
+    lists: dict[str, list[str]] = {kind: [] for kind in ("HEADERS", "SOURCES", "PUBLIC", "PRIVATE", "KIND")}
     current = None
     for word in words[1:]:
         if word in lists:
             current = word
         elif current:
             lists[current].append(word)
-    lists["HEADERS"] += lists["INTERNAL"]  # the same rules apply to what they include
     headers, sources = ([os.path.normpath(folder / name) for name in lists[kind]] for kind in ("HEADERS", "SOURCES"))
     return Module(words[0], listfile, headers, sources, lists["PUBLIC"] + lists["PRIVATE"])

@@ -21,7 +21,7 @@ consim_add_module(cluster
     client_config.h server_transfers.h
     cluster.h collective.h group_cost.h idle_network.h link_changes.h link_schedule.h links.h nccl_sends.h network_cost.h pipelined_ring.h
     region_all_reduce.h resends.h
-  INTERNAL client_speeds.h direct_exchange.h gloo.h link_names.h nccl.h
+    client_speeds.h direct_exchange.h gloo.h link_names.h nccl.h
   SOURCES
     nodes/distribution.cpp nodes/disturbances.cpp nodes/profiles.cpp
     fabrics/delays.cpp fabrics/fabric.cpp fabrics/fabric_file.cpp fabrics/fabric_kinds.cpp fabrics/flows.cpp

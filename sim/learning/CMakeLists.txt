@@ -14,7 +14,6 @@ consim_add_module(learning
     adversary.h backlog.h client_models.h client_states.h common_rows.h evaluation.h lock_step.h measures.h
     node_variables.h sent_buffers.h swarm.h
     ${optimizers_headers}
-  INTERNAL
     tasks/node_scope.h tasks/row_owner.h tasks/store_views.h tasks/thread_setup.h
   SOURCES
     learner/members.cpp learner/remote_worker.cpp learner/rounds.cpp
