@@ -143,13 +143,6 @@ std::optional<std::int64_t> rounds_to_average(const MixingMatrix& w, double frac
   return std::nullopt;
 }
 
-bool is_normal(const MixingMatrix& w) {
-  const Eigen::MatrixXd dense = to_dense(w);
-  const Eigen::MatrixXd transposed = dense.transpose();
-  const Eigen::MatrixXd difference = product(dense, transposed) - product(transposed, dense);
-  return difference.size() == 0 || difference.cwiseAbs().maxCoeff() <= kStochasticTolerance;
-}
-
 std::vector<double> shares_of_agreement(const MixingMatrix& w) {
   const Eigen::Index n = w.nodes();
   // Solve (I − Wᵀ) x = 0. The equations sum to 0, so replace the last one with Σ x_i = n.

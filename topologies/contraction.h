@@ -67,10 +67,6 @@ double period_contraction(std::span<const MixingMatrix> period);
 /// Returns ‖W_{k−1} ⋯ W_0 − J‖₂ for k = 1, 2, …, `rounds`. O(rounds n³).
 std::vector<double> contraction_by_round(std::span<const MixingMatrix> period, int rounds);
 
-/// Returns whether W Wᵀ = Wᵀ W within kStochasticTolerance, as on all circulant graphs. Then
-/// ‖W^k − J‖₂ = β^k even if W isn't symmetric. O(n³).
-bool is_normal(const MixingMatrix& w);
-
 /// An estimate with its standard error, which is 0 if the value is exact.
 struct Estimate {
   double value = 0;

@@ -50,28 +50,20 @@ Graph::Rows Graph::make_rows(int nodes, std::span<const Edge> edges, Read read) 
   return rows;
 }
 
-Graph Graph::undirected(int nodes, std::span<const Edge> edges) {
+Graph Graph::undirected(int nodes, const std::vector<Edge>& edges) {
   check_edges(nodes, edges);
   Graph graph;
   graph.out_ = make_rows(nodes, edges, Read::kBothWays);
   return graph;
 }
 
-Graph Graph::directed(int nodes, std::span<const Edge> edges) {
+Graph Graph::directed(int nodes, const std::vector<Edge>& edges) {
   check_edges(nodes, edges);
   Graph graph;
   graph.directed_ = true;
   graph.out_ = make_rows(nodes, edges, Read::kForward);
   graph.in_ = make_rows(nodes, edges, Read::kBackward);
   return graph;
-}
-
-Graph Graph::undirected(int nodes, std::initializer_list<Edge> edges) {
-  return undirected(nodes, std::span(edges.begin(), edges.size()));
-}
-
-Graph Graph::directed(int nodes, std::initializer_list<Edge> edges) {
-  return directed(nodes, std::span(edges.begin(), edges.size()));
 }
 
 bool Graph::has_edge(NodeId i, NodeId j) const {
@@ -85,15 +77,6 @@ std::vector<Edge> Graph::edge_list() const {
     for (const NodeId j : out_neighbours(i))
       if (directed_ || i < j) list.push_back({i, j});
   return list;
-}
-
-Graph permuted(const Graph& graph, std::span<const NodeId> order) {
-  CONSIM_ASSERT(static_cast<int>(order.size()) == graph.nodes(), order.size(), graph.nodes());
-  std::vector<Edge> edges = graph.edge_list();
-  for (Edge& edge : edges)
-    edge = {order[static_cast<std::size_t>(edge.from)], order[static_cast<std::size_t>(edge.to)]};
-  return graph.directed() ? Graph::directed(graph.nodes(), edges)
-                          : Graph::undirected(graph.nodes(), edges);
 }
 
 }  // namespace consim::topologies

@@ -44,11 +44,9 @@ class Graph {
   Graph() = default;
   /// Creates an undirected graph. An edge may be given in either or both orientations. Its
   /// endpoints must be distinct and in [0, nodes).
-  static Graph undirected(int nodes, std::span<const Edge> edges);
-  static Graph undirected(int nodes, std::initializer_list<Edge> edges);
+  static Graph undirected(int nodes, const std::vector<Edge>& edges);
   /// Creates a directed graph. The endpoints of each edge must be distinct and in [0, nodes).
-  static Graph directed(int nodes, std::span<const Edge> edges);
-  static Graph directed(int nodes, std::initializer_list<Edge> edges);
+  static Graph directed(int nodes, const std::vector<Edge>& edges);
 
   int nodes() const { return static_cast<int>(out_.start.size()) - 1; }
   bool directed() const { return directed_; }
@@ -91,8 +89,5 @@ class Graph {
   Rows out_;
   Rows in_;  // empty if undirected
 };
-
-/// Returns the graph with node i relabeled as order[i]. Requires a permutation of 0 … n − 1.
-Graph permuted(const Graph& graph, std::span<const NodeId> order);
 
 }  // namespace consim::topologies

@@ -110,7 +110,6 @@ void check_entries(const MixingMatrix& w, MixingCheck& check) {
       const double difference = std::abs(entry.weight - w.weight(entry.column, i));
       if (std::isnan(check.max_asymmetry) || difference <= check.max_asymmetry) continue;
       check.max_asymmetry = difference;
-      check.worst_pair = {i, entry.column};
     }
   }
 }

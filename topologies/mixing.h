@@ -97,7 +97,6 @@ struct MixingCheck {
   double min_weight = 0;            ///< minimum stored weight; a negative one causes a warning
   NodeId worst_row = 0;
   NodeId worst_column = 0;
-  Edge worst_pair;         ///< where w_ij and w_ji differ most, i = from
   Edge smallest;           ///< position of min_weight, i = from
   bool connected = false;  ///< the nonzero weights form a strongly connected graph
   bool rooted = false;     ///< some node has a path to all others

@@ -14,12 +14,6 @@ double MixingMatrix::weight(int i, int j) const {
   return found != entries.end() && found->column == j ? found->weight : 0;
 }
 
-std::vector<double> MixingMatrix::times(std::span<const double> x) const {
-  std::vector<double> result(x.size());
-  multiply(x, result);
-  return result;
-}
-
 void MixingMatrix::multiply(std::span<const double> x, std::span<double> result) const {
   CONSIM_ASSERT(static_cast<int>(x.size()) == nodes() && result.size() == x.size(), x.size(),
                 nodes());

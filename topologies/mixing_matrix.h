@@ -40,8 +40,6 @@ class MixingMatrix {
   }
   /// Returns w_ij, or 0 if it isn't stored. O(log row length).
   double weight(int i, int j) const;
-  /// Returns W x. Requires that x has n entries.
-  std::vector<double> times(std::span<const double> x) const;
   /// Compute result <- W x and result <- Wᵀ x. Both spans have n entries and must not alias.
   /// O(nonzeros).
   void multiply(std::span<const double> x, std::span<double> result) const;

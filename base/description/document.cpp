@@ -13,7 +13,6 @@
 
 #include "base/errors.h"
 #include "base/file_kinds.h"
-#include "base/files.h"
 
 namespace consim::description {
 
@@ -25,6 +24,8 @@ class Scanner {
  public:
   explicit Scanner(std::string_view text) : text_(text) {}
 
+  // Returns whether the nesting depth (dots in keys plus open brackets) stays within kMaxDepth. If
+  // not, sets `place` to where the limit is exceeded.
   bool within(Place& place) {
     while (at_ < text_.size()) {
       if (!step()) {
@@ -47,7 +48,7 @@ class Scanner {
     if (c == '\n') new_line();
     if (c == '{' || c == '[') open_.push_back(0);
     if ((c == '}' || c == ']') && open_.size() > 1) close();
-    if (c == ',' || c == '=' || (c == '\n' && open_.size() == 1)) forget(c);
+    if (c == ',' || (c == '\n' && open_.size() == 1)) forget();
     if (c == '.') {
       ++open_.back();
       ++dots_;
@@ -57,8 +58,7 @@ class Scanner {
   }
 
   // A key's dots count until its value ends, because the value is nested that many levels deep.
-  void forget(char c) {
-    if (c == '=') return;
+  void forget() {
     dots_ -= open_.back();
     open_.back() = 0;
   }
@@ -104,8 +104,6 @@ class Scanner {
 };
 
 }  // namespace
-
-bool within_depth(std::string_view text, Place& place) { return Scanner(text).within(place); }
 
 namespace {
 
@@ -263,7 +261,7 @@ Value parse_document(std::string_view text, const std::string& file) {
                              .what = what,
                              .allowed = allowed});
   };
-  if (!within_depth(text, place))
+  if (!Scanner(text).within(place))
     throw problem("the document is nested too deeply",
                   fmt::format("expected at most {} levels of keys, tables and lists", kMaxDepth));
   try {
@@ -285,14 +283,10 @@ Value parse_document(std::string_view text, const std::string& file) {
   }
 }
 
-Value read_document(const std::filesystem::path& file) {
-  return parse_document(base::read_text_file(file, kMaxDocumentBytes), file.string());
-}
-
 std::optional<Value> parse_value(std::string_view text, const Place& place) {
   Place deep;
   const std::string document = fmt::format("value = {}", text);
-  if (!within_depth(document, deep)) return std::nullopt;
+  if (!Scanner(document).within(deep)) return std::nullopt;
   try {
     const toml::table table = toml::parse(document);
     if (table.size() != 1 || text.find('#') < text.find_first_of("\"'")) return std::nullopt;

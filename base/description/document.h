@@ -107,11 +107,11 @@ const Value* find_value(const Value& root, std::string_view path);
 
 // Parsing TOML text into a document, with toml++.
 //
-//   const Value root = read_document("ring.toml");
+//   const Value root = parse_document(text, "ring.toml");
 //   find_value(root, "topology.nodes");
 //
-// The depth limit keeps toml++ from overflowing the stack. Errors: InputError for an
-// unreadable file, for the first syntax error, and when a limit is exceeded.
+// The depth limit keeps toml++ from overflowing the stack. Errors: InputError for the first
+// syntax error, and when a limit is exceeded.
 
 /// Maximum size of a file. Generated text, such as a result's scenario, may be longer.
 inline constexpr std::size_t kMaxDocumentBytes = std::size_t{1} << 20;
@@ -120,14 +120,9 @@ inline constexpr int kMaxDepth = 100;
 
 /// Parses TOML text. `file` is the file name to use in error messages.
 Value parse_document(std::string_view text, const std::string& file);
-Value read_document(const std::filesystem::path& file);
 
 /// Parses a single TOML value and sets all its locations to `place`. Returns nullopt if invalid.
 std::optional<Value> parse_value(std::string_view text, const Place& place);
-
-/// Returns whether the nesting depth (dots in keys plus open brackets) stays within kMaxDepth. If
-/// not, sets `place` to where the limit is exceeded.
-bool within_depth(std::string_view text, Place& place);
 
 // Formatting a document as TOML: first the top-level keys, then the sections, each in stored order.
 

@@ -12,93 +12,9 @@
 #include "scenarios/loading/load.h"
 #include "scenarios/loading/stored.h"
 #include "sim/algorithms/list.h"
-#include "sim/cluster/links.h"
 
 namespace consim::run {
 namespace {
-
-void widen(base::Bandwidth& rate) { rate.bytes_per_second *= 1e6; }
-
-bool remove_from_links(sim::LinkModel& link, sim::Fabric& fabric, const Remedy& remedy) {
-  const bool is_latency = remedy.kind == Remedy::kLatency;
-  bool is_removed = false;
-  const auto remove = [&](base::Duration& latency, base::Bandwidth& bandwidth) {
-    is_removed = true;
-    if (is_latency)
-      latency = {};
-    else
-      widen(bandwidth);
-  };
-  const auto is_chosen = [&](int cable) {
-    if (remedy.place == Remedy::kBetweenSwitches) return is_between_switches(fabric, cable);
-    return remedy.place == Remedy::kEverywhere ||
-           std::ranges::count(cables_of(fabric, remedy.place), cable) > 0;
-  };
-  for (std::size_t i = 0; i < fabric.cables.size(); ++i)
-    if (is_chosen(static_cast<int>(i))) {
-      remove(fabric.cables[i].latency, fabric.cables[i].bandwidth);
-      remove(fabric.cables[i].latency, fabric.cables[i].back);
-    }
-  if (remedy.place != Remedy::kEverywhere) return is_removed;
-  remove(link.latency, link.bandwidth);
-  remove(fabric.latency, fabric.limit);
-  if (is_latency)
-    link.overhead = {};
-  else
-    fabric.window = {};
-  return true;
-}
-
-bool remove_from_network(sim::Cluster& cluster, const Remedy& remedy) {
-  if (cluster.nccl) remove_from_links(cluster.nccl->link, cluster.nccl->fabric, remedy);
-  const bool is_removed = remove_from_links(cluster.link, cluster.fabric, remedy);
-  if (!cluster.server_bandwidth || remedy.kind != Remedy::kBandwidthLimit ||
-      (remedy.place != Remedy::kEverywhere && remedy.place != server_link(cluster)))
-    return is_removed;
-  widen(*cluster.server_bandwidth);
-  return true;
-}
-
-bool remove_straggling(std::vector<base::Duration>& times, int node) {
-  const base::Duration fastest = std::ranges::min(times);
-  bool is_removed = false;
-  for (std::size_t i = 0; i < times.size(); ++i)
-    if (node == Remedy::kEverywhere || std::cmp_equal(i, node))
-      is_removed |= std::exchange(times[i], fastest) > fastest;
-  return is_removed;
-}
-
-bool remove_outages(sim::OutageConfig& outages, int node) {
-  if (node == Remedy::kEverywhere)
-    return !std::holds_alternative<sim::NoOutages>(std::exchange(outages, sim::NoOutages{}));
-  auto* given = std::get_if<sim::GivenOutages>(&outages);
-  return given != nullptr &&
-         std::erase_if(given->list, [&](const sim::Outage& one) { return one.node == node; }) > 0;
-}
-
-bool apply_remedy(sim::Cluster& cluster, const Remedy& remedy) {
-  if (cluster.speeds && remedy.kind != Remedy::kJitter && remedy.kind < Remedy::kLoss)
-    return false;  // only Retiming::with changes the speeds of clients
-  switch (remedy.kind) {
-    case Remedy::kCompute:
-      cluster.step_time = {base::Duration{1}};
-      cluster.client_step_time.clear();
-      cluster.jitter = sim::Constant{};
-      return true;
-    case Remedy::kStraggling:
-      return remove_straggling(cluster.step_time, remedy.place);
-    case Remedy::kJitter:
-      return !std::holds_alternative<sim::Constant>(std::exchange(cluster.jitter, sim::Constant{}));
-    case Remedy::kLatency:
-    case Remedy::kBandwidthLimit:
-      return remove_from_network(cluster, remedy);
-    case Remedy::kLoss:
-      return std::exchange(cluster.loss, {}).probability > 0;
-    case Remedy::kOutages:
-      return remove_outages(cluster.outages, remedy.place);
-  }
-  return false;
-}
 
 scenarios::Scenario repeatable_scenario(const std::string& text, const std::string& file,
                                         const std::shared_ptr<const sim::AnyRule>& code) {
@@ -167,18 +83,12 @@ sim::Cluster recorded_cluster(scenarios::Scenario scenario, const results::Resul
   return make_cluster(scenario, {}, {file.work.message_bytes});
 }
 
-std::optional<sim::Cluster> without(sim::Cluster cluster, const Remedy& remedy) {
-  return apply_remedy(cluster, remedy) ? std::optional(std::move(cluster)) : std::nullopt;
-}
-
 // A stored scenario has only the names of custom rules, which sim::is_users_own doesn't recognize.
 bool needs_own_code(const scenarios::Scenario& scenario) {
   for (std::size_t i = 0; i < phases_run(scenario); ++i)
     if (std::holds_alternative<sim::GivenRule::Config>(algorithm_of(scenario, i).rule)) return true;
   return scenario.script || !libraries_in(scenario).empty();
 }
-
-Retiming::Retiming(const results::ResultFile& file) : Retiming(file, nullptr) {}
 
 Retiming::Retiming(const results::ResultFile& file, const std::shared_ptr<const sim::AnyRule>& code)
     : file_(file.summary.path.string()),
@@ -220,10 +130,6 @@ void Retiming::repeat_rounds(const results::ResultFile& file) {
     };
 }
 
-Retimed Retiming::observe(const sim::Cluster& cluster, std::int64_t steps) const {
-  return run_watched(parts_, cluster, variable_bytes_, steps);
-}
-
 Retimed Retiming::with(const std::vector<std::string>& overrides) const {
   scenarios::Scenario changed = scenarios::parse_scenario(text_, {.file = file_}, overrides);
   const bool loses_learner = needs_learner(scenario_) && !needs_learner(changed);
@@ -238,7 +144,8 @@ Retimed Retiming::with(const std::vector<std::string>& overrides) const {
   sim::Cluster other = make_cluster(changed, {}, cluster().message_size);
   other.stays = cluster().stays;
   other.client = cluster().client;
-  return loses_learner ? run_watched(parts_, other, {}, steps_) : observe(other, steps_);
+  if (loses_learner) return run_watched(parts_, other, {}, steps_);
+  return run_watched(parts_, other, variable_bytes_, steps_);
 }
 
 }  // namespace consim::run

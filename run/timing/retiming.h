@@ -13,7 +13,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,38 +27,15 @@ namespace consim::run {
 /// recorded. Throws InputError if these are missing.
 sim::Cluster recorded_cluster(scenarios::Scenario scenario, const results::ResultFile& file);
 
-/// Something to remove from a cluster, and where.
-struct Remedy {
-  enum Kind : std::uint8_t {
-    kCompute,
-    kStraggling,  ///< nodes become as fast as the fastest
-    kJitter,
-    kLatency,
-    kBandwidthLimit,  ///< bandwidths become a million times higher
-    kLoss,
-    kOutages
-  };
-  static constexpr int kEverywhere = -1, kBetweenSwitches = -2;
-
-  Kind kind = kCompute;
-  /// A node for kStraggling and kOutages, and a link for kLatency and kBandwidthLimit.
-  int place = kEverywhere;
-  bool operator==(const Remedy&) const = default;
-};
-
-/// Returns the changed cluster, or nothing if it has no such thing that can be removed by itself.
-/// Unlike Retiming::with, it may give a cluster that no scenario describes.
-std::optional<sim::Cluster> without(sim::Cluster cluster, const Remedy& remedy);
-
 /// Returns whether the scenario's timing depends on a script or on a custom algorithm.
 bool needs_own_code(const scenarios::Scenario& scenario);
 
 class Retiming {
  public:
-  /// Requires a result with a critical path.
-  explicit Retiming(const results::ResultFile& file);
-  /// `code` is the rule that the run's caller has passed (sim::GivenRule), or null.
-  Retiming(const results::ResultFile& file, const std::shared_ptr<const sim::AnyRule>& code);
+  /// Requires a result with a critical path. `code` is the rule that the run's caller has passed
+  /// (sim::GivenRule), or null.
+  explicit Retiming(const results::ResultFile& file,
+                    const std::shared_ptr<const sim::AnyRule>& code = nullptr);
 
   const scenarios::Scenario& scenario() const { return scenario_; }
   const Assembly& parts() const { return parts_; }
@@ -67,9 +43,6 @@ class Retiming {
   const sim::Cluster& cluster() const { return parts_.machine.cluster; }
   /// Returns caveats, such as that rounds are taken from the result.
   const std::vector<std::string>& notes() const { return notes_; }
-  base::Duration time(const sim::Cluster& cluster) const { return observe(cluster, steps_).time; }
-  /// Runs the first `steps` steps.
-  Retimed observe(const sim::Cluster& cluster, std::int64_t steps) const;
   /// Runs on the cluster of the scenario with these overrides, each `key=value`. They may change
   /// the network, the outages, the jitter, the step time and the stragglers. If step times remain
   /// modeled, other stragglers require one device for all nodes, and a node that wasn't a

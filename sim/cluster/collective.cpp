@@ -3,7 +3,6 @@
 #include <bit>
 
 #include "base/check.h"
-#include "sim/cluster/pipelined_ring.h"
 
 namespace consim::sim {
 namespace {
@@ -41,13 +40,6 @@ CollectiveCost rings(Cost cost, CollectiveSize size) {
     cost.reduce(part, groups - 1);
   }
   return cost.total;
-}
-
-CollectiveCost pipelined(const Cost& cost, CollectiveSize size) {
-  if (size.nodes == 1) return {};
-  const base::Duration latency = cost.time({Pattern::kInGroup, {}, size.nodes});
-  const base::Duration whole = cost.time({Pattern::kInGroup, ring_chunk(size), size.nodes});
-  return pipelined_ring_cost(size, {{latency, whole - latency}}, cost.reduction);
 }
 
 void halve_and_double(Cost& cost, base::Bytes size, int power, int pairs) {
@@ -122,24 +114,10 @@ CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const Exchan
       return rings(cost, size);
     case AllReduce::kHalvingDoubling:
       return doublings(cost, size, halve_and_double);
-    case AllReduce::kRecursiveDoubling:
-      return doublings(cost, size, double_recursively);
-    case AllReduce::kPipelinedRing:
-      return pipelined(cost, size);
     default:
-      CONSIM_ASSERT(kind == AllReduce::kFastest, static_cast<int>(kind));
+      CONSIM_ASSERT(kind == AllReduce::kRecursiveDoubling, static_cast<int>(kind));
+      return doublings(cost, size, double_recursively);
   }
-  return fastest_all_reduce(
-      [&](AllReduce one) { return all_reduce_cost(one, size, time, reduction); });
-}
-
-CollectiveCost fastest_all_reduce(const std::function<CollectiveCost(AllReduce)>& cost_of) {
-  CollectiveCost best = cost_of(AllReduce::kRing);
-  for (const AllReduce other : {AllReduce::kHierarchical, AllReduce::kHalvingDoubling,
-                                AllReduce::kRecursiveDoubling, AllReduce::kPipelinedRing})
-    if (CollectiveCost found = cost_of(other); found.duration < best.duration)
-      best = std::move(found);
-  return best;
 }
 
 }  // namespace consim::sim

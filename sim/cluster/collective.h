@@ -24,7 +24,7 @@
 // On a fabric, α + c/B is replaced by the time of the slowest message of an exchange, with all its
 // messages sharing the links (Flows). The next exchange starts when that message has arrived.
 //
-//   CollectiveCost cost = all_reduce_cost(AllReduce::kRing, {32, Bytes{1 << 20}}, link, reduction);
+//   CollectiveCost cost = all_reduce_cost(AllReduce::kRing, {32, Bytes{1 << 20}}, time, reduction);
 //   cost.duration; cost.bytes_of(3);
 #pragma once
 
@@ -124,17 +124,10 @@ base::NodeId target_of(const CollectiveExchange& exchange, base::NodeId node, in
 /// Returns the time from the start of an exchange until its last byte has arrived.
 using ExchangeTime = std::function<base::Duration(const CollectiveExchange&)>;
 
-/// Returns the cost of an all-reduce. `reduction` is the rate at which received bytes are summed
-/// (1/γ); infinity makes it free. Requires nodes >= 1. A pipelined ring takes the time of an empty
-/// exchange as the latency of every hop. NCCL, gloo and the butterfly need a LinkModel or a
-/// Cluster.
+/// Returns the cost of a plain ring, a hierarchical all-reduce or a doubling algorithm; for the
+/// others, see network_cost.h. `reduction` is the rate at which received bytes are summed (1/γ);
+/// infinity makes it free. Requires nodes >= 1.
 CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const ExchangeTime& time,
                                base::Bandwidth reduction);
-/// Overload for a network without a fabric.
-CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const LinkModel& link,
-                               base::Bandwidth reduction);
-
-/// Returns the cost of AllReduce::kFastest, given those of the rings and the doubling algorithms.
-CollectiveCost fastest_all_reduce(const std::function<CollectiveCost(AllReduce)>& cost_of);
 
 }  // namespace consim::sim

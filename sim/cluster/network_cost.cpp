@@ -100,11 +100,13 @@ CollectiveCost cost_of_algorithm(const Cluster& cluster, AllReduce kind, base::B
 
 CollectiveCost fastest_on(const Cluster& cluster,
                           const std::function<CollectiveCost(AllReduce)>& cost_of) {
-  CollectiveCost best = fastest_all_reduce(cost_of);
+  using enum AllReduce;
+  CollectiveCost best = cost_of(kRing);
   const bool is_small =
       cluster.link.sharing != Sharing::kFlows || cluster.nodes <= kMaxButterflyNodes;
-  for (const AllReduce kind : {AllReduce::kNccl, AllReduce::kButterfly})
-    if (kind == AllReduce::kNccl || is_small)
+  for (const AllReduce kind :
+       {kHierarchical, kHalvingDoubling, kRecursiveDoubling, kPipelinedRing, kNccl, kButterfly})
+    if (kind != kButterfly || is_small)
       if (CollectiveCost other = cost_of(kind); other.duration < best.duration)
         best = std::move(other);
   return best;
@@ -197,16 +199,6 @@ bool sends_with_nccl(const Cluster& cluster) {
   return (kind == AllReduce::kNccl || kind == AllReduce::kBackend) && !cluster.fabric.is_store;
 }
 
-base::Duration flow_time(Flows& idle, const std::vector<HostPair>& messages, base::Bytes size) {
-  std::vector<SizedMessage> sized;
-  for (const HostPair& hosts : messages) sized.push_back({hosts, size});
-  return flow_time(idle, sized);
-}
-
-base::Duration flow_time(Flows& idle, const std::vector<SizedMessage>& messages) {
-  return last_arrival(idle, messages).duration;
-}
-
 LastArrival last_arrival(Flows& idle, const std::vector<SizedMessage>& messages) {
   CONSIM_ASSERT(!idle.any());
   const base::Time start = idle.now();
@@ -293,13 +285,6 @@ CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Byt
   for (Transfer& sent : cost.breakdown.traffic)
     if (sent.from != sent.to) sent.size = cost.with_copies(sent.size);  // uploads aren't lost
   return cost;
-}
-
-CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const LinkModel& link,
-                               base::Bandwidth reduction) {
-  Cluster cluster{.nodes = size.nodes, .link = link, .group = size.group, .reduction = reduction};
-  if (link.sharing == Sharing::kFlows) cluster.link.sharing = Sharing::kNic;
-  return all_reduce_cost(cluster, kind, size.bytes);
 }
 
 }  // namespace consim::sim

@@ -35,23 +35,17 @@ double round_seconds(const Cluster& cluster, const topologies::MixingMatrix& w,
 /// Returns whether an algorithm's messages pay NCCL's costs (nccl_sends.h).
 bool sends_with_nccl(const Cluster& cluster);
 
-/// Returns the time for simultaneously sent messages of equal size to cross an idle fabric. Takes
-/// at least O(n); see flows.h.
-base::Duration flow_time(Flows& idle, const std::vector<HostPair>& messages, base::Bytes size);
-
 struct SizedMessage {
   HostPair hosts;
   base::Bytes size;
   base::Duration ready = {};  ///< the time until it is sent
 };
-/// Overload for messages of different sizes.
-base::Duration flow_time(Flows& idle, const std::vector<SizedMessage>& messages);
-
 struct LastArrival {
   base::Duration duration = {};
   std::size_t message = 0;  ///< its index; the lowest, if several arrive last
 };
-/// Like flow_time, but also says which message takes that long.
+/// Returns the time for the messages to cross an idle fabric, and which of them takes that long.
+/// Takes at least O(n); see flows.h.
 LastArrival last_arrival(Flows& idle, const std::vector<SizedMessage>& messages);
 
 /// Returns the cost of an all-reduce on an otherwise idle network. Without servers, a hierarchical

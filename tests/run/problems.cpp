@@ -11,6 +11,7 @@
 #include "run/problems.h"
 #include "sim/cluster/network_cost.h"
 #include "tests/scenarios/loading.h"
+#include "tests/support/idle_costs.h"
 
 namespace consim::run {
 BOOST_AUTO_TEST_SUITE(problems)

@@ -72,7 +72,7 @@ BOOST_AUTO_TEST_CASE(k_rounds_shrink_every_disagreement_by_beta_to_the_k) {
     double sum = 0, sum_after = 0;
     for (const double value : x) sum += value;
     const int k = *rc::gen::inRange(1, 20);
-    for (int round = 0; round < k; ++round) x = w.times(x);
+    for (int round = 0; round < k; ++round) x = times(w, x);
     for (const double value : x) sum_after += value;
     RC_ASSERT(distance_to_average(x) <= std::pow(beta, k) * before + kTolerance);
     RC_ASSERT(std::abs(sum_after - sum) <= kTolerance);
@@ -92,7 +92,7 @@ BOOST_AUTO_TEST_CASE(the_worst_disagreement_shrinks_by_beta_to_the_k) {
     std::vector<double> x(vector.begin(), vector.end());
     const double before = distance_to_average(x);
     const int k = *rc::gen::inRange(1, 20);
-    for (int round = 0; round < k; ++round) x = w.times(x);
+    for (int round = 0; round < k; ++round) x = times(w, x);
     const double expected = std::pow(*spectrum(w).beta, k) * before;
     RC_ASSERT(std::abs(distance_to_average(x) - expected) <= kTolerance);
   }));
@@ -106,6 +106,13 @@ BOOST_DATA_TEST_CASE(rounds_by_the_gap_equal_rounds_that_are_counted,
     BOOST_TEST(rounds_by_gap(*spectrum(w).spectral_gap, fraction).value() == expected);
     BOOST_TEST(rounds_by_products({&w, 1}, fraction).value() == expected);
   }
+}
+
+// W Wᵀ = Wᵀ W on all circulant graphs. Then ‖W^k − J‖₂ = β^k even if W isn't symmetric.
+bool is_normal(const MixingMatrix& w) {
+  const Eigen::MatrixXd dense = to_dense(w), transposed = dense.transpose();
+  return (product(dense, transposed) - product(transposed, dense)).cwiseAbs().maxCoeff() <=
+         kStochasticTolerance;
 }
 
 BOOST_DATA_TEST_CASE(rounds_of_a_directed_graph_equal_rounds_that_are_counted,

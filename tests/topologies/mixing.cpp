@@ -131,7 +131,6 @@ BOOST_AUTO_TEST_CASE(the_worst_entries_are_named) {
   BOOST_TEST(check.max_column_sum_error == 0.5);
   BOOST_TEST(check.worst_column == 2);
   BOOST_TEST(check.max_asymmetry == 0.5);
-  BOOST_TEST((check.worst_pair == Edge{1, 2}));
   BOOST_TEST(!check.connected);
   BOOST_TEST(!check.row_stochastic());
   BOOST_TEST(
@@ -175,9 +174,9 @@ BOOST_AUTO_TEST_CASE(the_product_with_a_vector_averages_neighbours) {
   const MixingMatrix w = mix(make_graph(Ring{4}), MixingRule::kMetropolis);
   const std::vector<double> x = {3, 6, 9, 12};
   const std::vector<double> expected = {7, 6, 9, 8};
-  const std::vector<double> mixed = w.times(x);
+  const std::vector<double> mixed = times(w, x);
   for (std::size_t i = 0; i < 4; ++i) BOOST_TEST(std::abs(mixed[i] - expected[i]) <= 1e-14);
-  BOOST_CHECK_THROW(w.times(std::vector<double>(3)), base::LogicError);
+  BOOST_CHECK_THROW(times(w, std::vector<double>(3)), base::LogicError);
 }
 
 BOOST_AUTO_TEST_CASE(a_rule_has_one_name_and_a_lazy_version) {

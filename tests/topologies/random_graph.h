@@ -4,10 +4,12 @@
 #include <rapidcheck.h>
 
 #include <numeric>
+#include <span>
 #include <vector>
 
 #include "base/random.h"
 #include "topologies/graph.h"
+#include "topologies/mixing_matrix.h"
 
 namespace consim::topologies {
 
@@ -45,6 +47,22 @@ inline std::vector<NodeId> any_order(int n) {
   base::RandomStream random(*rc::gen::inRange<std::uint64_t>(0, 1000), base::Purpose::kTest);
   random.shuffle(std::span(order));
   return order;
+}
+
+/// Returns the graph with node i relabeled as order[i].
+inline Graph permuted(const Graph& graph, std::span<const NodeId> order) {
+  std::vector<Edge> edges = graph.edge_list();
+  for (Edge& edge : edges)
+    edge = {order[static_cast<std::size_t>(edge.from)], order[static_cast<std::size_t>(edge.to)]};
+  return graph.directed() ? Graph::directed(graph.nodes(), edges)
+                          : Graph::undirected(graph.nodes(), edges);
+}
+
+/// Returns W x.
+inline std::vector<double> times(const MixingMatrix& w, std::span<const double> x) {
+  std::vector<double> result(x.size());
+  w.multiply(x, result);
+  return result;
 }
 
 }  // namespace consim::topologies

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/random.h"
+#include "tests/topologies/random_graph.h"
 #include "topologies/contraction.h"
 #include "topologies/mixing_matrix.h"
 #include "topologies/report.h"
@@ -207,7 +208,7 @@ BOOST_AUTO_TEST_CASE(the_base_graph_averages_exactly_for_every_number_of_nodes) 
         std::vector<double> x(static_cast<std::size_t>(n));
         base::RandomStream random(1, base::Purpose::kTest);
         for (double& value : x) value = random.normal();
-        for (const MixingMatrix& w : rounds) x = w.times(x);
+        for (const MixingMatrix& w : rounds) x = times(w, x);
         BOOST_TEST(std::sqrt(spread(x)) <= kRounding * std::sqrt(n));
       }
     }
@@ -237,7 +238,7 @@ BOOST_DATA_TEST_CASE(random_rounds_contract_in_the_mean_square_as_the_family_say
   constexpr int kRounds = 20'000;
   double sum = 0, square = 0;
   for (int k = 0; k < kRounds; ++k) {
-    const double ratio = spread(mixing_matrix(spec, k).times(x)) / before;
+    const double ratio = spread(times(mixing_matrix(spec, k), x)) / before;
     sum += ratio;
     square += ratio * ratio;
   }

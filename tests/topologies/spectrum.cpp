@@ -194,7 +194,7 @@ Spectrum by(const MixingMatrix& w, SpectrumMethod method) {
 
 // ‖Wv − λv‖ of the Fiedler vector, straight from its definition.
 double fiedler_residual(const MixingMatrix& w, const Spectrum& found) {
-  const std::vector<double> image = w.times(found.fiedler);
+  const std::vector<double> image = times(w, found.fiedler);
   double square = 0;
   for (std::size_t i = 0; i < image.size(); ++i)
     square += std::pow(image[i] - *found.lambda2 * found.fiedler[i], 2);

@@ -21,6 +21,8 @@
 namespace consim::topologies {
 namespace {
 
+// Larger files are rejected before they are read.
+constexpr std::size_t kMaxGraphBytes = std::size_t{256} << 20;
 constexpr std::string_view kGraphFile = "a graph file, such as GraphML or a CSV edge list";
 
 struct Extension {
@@ -335,13 +337,11 @@ std::string graph_extensions() {
   return base::joined(names, ", ");
 }
 
-std::size_t most_bytes(GraphFormat) { return std::size_t{256} << 20; }
-
 FileGraph read_graph_file(const std::string& path, const GraphReading& reading) {
   std::optional<GraphFormat> format = graph_format(path);
   if (is_adjacency_list(path)) format = GraphFormat::kEdgeList;
   try {
-    const std::string text = base::read_table_file(path, most_bytes(GraphFormat::kEdgeList));
+    const std::string text = base::read_table_file(path, kMaxGraphBytes);
     if (!format || *format == GraphFormat::kEdgeList)
       if (const auto found = format_by_beginning(text)) format = found;
     // These formats could pass for edge lists.

@@ -73,9 +73,6 @@ std::optional<GraphFormat> graph_format(const std::string& path);
 /// Lists the known extensions, for error messages: ".graphml, .xml, .dot, …".
 std::string graph_extensions();
 
-/// Returns the maximum file size, 256 MiB. Larger files are rejected before they are read.
-std::size_t most_bytes(GraphFormat format);
-
 struct FileGraph {
   Graph graph;
   std::vector<double> weights;  ///< in the order of graph.edge_list(); empty if unweighted

@@ -17,6 +17,7 @@
 #include "sim/cluster/network_cost.h"
 #include "tests/sim/algorithms/order_text.h"
 #include "tests/support/dsgd_run.h"
+#include "tests/support/idle_costs.h"
 #include "tests/support/mixing_builders.h"
 #include "tests/support/timed_run.h"
 #include "tests/support/uneven_cluster.h"

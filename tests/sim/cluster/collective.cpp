@@ -9,6 +9,7 @@
 #include <limits>
 
 #include "base/check.h"
+#include "tests/support/idle_costs.h"
 
 namespace consim::sim {
 BOOST_AUTO_TEST_SUITE(collective)

@@ -13,6 +13,7 @@
 #include "sim/cluster/fabrics/fabric_kinds.h"
 #include "sim/cluster/fabrics/network.h"
 #include "sim/cluster/network_cost.h"
+#include "tests/support/idle_costs.h"
 
 namespace consim::sim {
 BOOST_AUTO_TEST_SUITE(network)
