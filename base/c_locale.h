@@ -12,9 +12,21 @@
 
 #include <charconv>
 #include <clocale>
+#include <optional>
 #include <string>
+#include <string_view>
 
 namespace consim::base {
+
+/// Parses a number that fills the whole text. Returns nullopt for any other text, or if the number
+/// is out of range.
+template <class Number>
+std::optional<Number> parse_number(std::string_view text) {
+  Number value{};
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return value;
+}
 
 /// Rounds to `digits` significant decimal digits. Infinities, NaN and values that would overflow
 /// are returned unchanged.

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <locale>
+#include <ranges>
 
 #include "base/joined.h"
 #include "base/printable.h"
@@ -11,15 +12,6 @@
 namespace consim::base {
 
 namespace {
-
-std::string join_lines(const std::vector<Problem>& problems) {
-  std::string text;
-  for (const Problem& problem : problems) {
-    if (!text.empty()) text += '\n';
-    text += to_string(problem);
-  }
-  return text;
-}
 
 // Minimum length of a word that matches a candidate as a substring.
 constexpr std::size_t kPartLength = 3;
@@ -63,7 +55,10 @@ std::string to_string(const Problem& problem) {
 }
 
 InputError::InputError(std::vector<Problem> problems)
-    : std::runtime_error(join_lines(problems)), problems_(std::move(problems)) {}
+    : std::runtime_error(joined(
+          problems | std::views::transform([](const Problem& one) { return to_string(one); }),
+          "\n")),
+      problems_(std::move(problems)) {}
 
 void require_between(std::vector<Problem>& problems, const char* key, std::int64_t value,
                      Bounds bounds) {

@@ -97,22 +97,19 @@ constexpr std::size_t kMiB = std::size_t{1} << 20;
 }  // namespace
 
 std::string read_text_file(const std::filesystem::path& file, std::size_t max_bytes) {
-  const auto problem = [&](const std::string& what) {
-    return InputError({.file = file.string(), .what = what});
-  };
   std::error_code ignored;
-  if (std::filesystem::is_directory(file, ignored)) throw problem("is a directory, not a file");
+  if (std::filesystem::is_directory(file, ignored)) refuse_file(file, "is a directory, not a file");
   errno = 0;
   std::ifstream stream(file, std::ios::binary);
-  if (!stream) throw problem(std::string("can't be read: ") + std::strerror(errno));
+  if (!stream) refuse_file(file, std::string("can't be read: ") + std::strerror(errno));
   const auto too_large = [&] {
-    return problem("is larger than the limit of " +
-                   to_string(Bytes{static_cast<std::int64_t>(max_bytes)}));
+    refuse_file(file, "is larger than the limit of " +
+                          to_string(Bytes{static_cast<std::int64_t>(max_bytes)}));
   };
   std::string text;
   // Devices and pipes don't report a size.
   if (const auto size = fs::file_size(file, ignored); !ignored) {
-    if (size > max_bytes) throw too_large();
+    if (size > max_bytes) too_large();
     text.reserve(size + kMiB);
   }
   while (stream && text.size() <= max_bytes) {
@@ -121,8 +118,8 @@ std::string read_text_file(const std::filesystem::path& file, std::size_t max_by
     stream.read(text.data() + read, static_cast<std::streamsize>(text.size() - read));
     text.resize(read + static_cast<std::size_t>(stream.gcount()));
   }
-  if (stream.bad()) throw problem("can't be read to its end");
-  if (text.size() > max_bytes) throw too_large();
+  if (stream.bad()) refuse_file(file, "can't be read to its end");
+  if (text.size() > max_bytes) too_large();
   return text;
 }
 

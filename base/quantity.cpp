@@ -10,6 +10,7 @@
 #include <span>
 #include <string>
 
+#include "base/c_locale.h"
 #include "base/text_table.h"
 
 namespace consim::base {
@@ -199,8 +200,7 @@ std::string to_string(FlopRate rate) { return print_with(rate.flop_per_second, k
 std::string bytes_text(double bytes, int digits) {
   constexpr std::array kUnits = {"B", "kB", "MB", "GB", "TB", "PB"};
   // Rounds first, because rounding may carry into the next unit.
-  const std::string rounded = fmt::format("{:.{}g}", bytes, digits);
-  std::from_chars(rounded.data(), rounded.data() + rounded.size(), bytes);
+  bytes = rounded(bytes, digits);
   std::size_t unit = 0;
   for (; std::abs(bytes) >= 1000 && unit + 1 < kUnits.size(); ++unit) bytes /= 1000;
   return fmt::format("{:.{}g} {}", bytes, std::max(digits, 3), kUnits[unit]);

@@ -34,20 +34,16 @@ const void* exported_table(const std::string& file, const ExportedTable& wanted)
   void* handle = dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
   if (handle == nullptr) {
     const std::string reason = dlerror();
-    throw InputError(
-        {.file = file, .what = "cannot be opened: " + reason, .allowed = advice_on_limits(reason)});
+    refuse_file(file, "cannot be opened: " + reason, advice_on_limits(reason));
   }
   const void* table = dlsym(handle, wanted.symbol);
   if (table == nullptr)
-    throw InputError(
-        {.file = file,
-         .what = fmt::format("isn't a consim module: it doesn't export {}", wanted.symbol)});
+    refuse_file(file, fmt::format("isn't a consim module: it doesn't export {}", wanted.symbol));
   using Version = std::string (*)();
   if (const std::string version = (*static_cast<const Version*>(table))();
       version != wanted.version)
-    throw InputError({.file = file,
-                      .what = fmt::format("was built for consim {}", version),
-                      .allowed = fmt::format("rebuild it for consim {}", wanted.version)});
+    refuse_file(file, fmt::format("was built for consim {}", version),
+                fmt::format("rebuild it for consim {}", wanted.version));
   return table;
 }
 

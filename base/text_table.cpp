@@ -3,8 +3,8 @@
 #include <iconv.h>
 
 #include <algorithm>
-#include <charconv>
 
+#include "base/c_locale.h"
 #include "base/errors.h"
 #include "base/file_kinds.h"
 #include "base/files.h"
@@ -283,10 +283,7 @@ TextTable::Field TextTable::field_at(std::size_t& at) {
 }
 
 std::string csv_field(const std::string& text) {
-  double number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const bool is_number = error == std::errc{} && end == text.data() + text.size();
-  const bool is_formula = !text.empty() && !is_number &&
+  const bool is_formula = !text.empty() && !parse_number<double>(text) &&
                           std::string_view("=+-@\t\r").find(text[0]) != std::string::npos;
   std::string shown = (is_formula ? "'" : "") + text;
   if (shown.find_first_of(",\"\r\n") == std::string::npos) return shown;

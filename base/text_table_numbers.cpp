@@ -2,9 +2,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 
+#include "base/c_locale.h"
 #include "base/text_table.h"
 
 namespace consim::base {
@@ -140,11 +140,8 @@ std::string TextTable::with_point(std::string_view text) const {
 std::optional<double> TextTable::number(std::string_view text) const {
   std::string digits = with_point(text);
   if (digits.starts_with('+') && !digits.starts_with("+-")) digits.erase(0, 1);
-  double value = 0;
-  const char* last = digits.data() + digits.size();
-  const auto [end, error] = std::from_chars(digits.data(), last, value);
-  if (error != std::errc() || end != last || !std::isfinite(value)) return std::nullopt;
-  return value;
+  const auto value = parse_number<double>(digits);
+  return value && std::isfinite(*value) ? value : std::nullopt;
 }
 
 bool TextTable::is_line_of_numbers() const {

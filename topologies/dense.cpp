@@ -65,6 +65,16 @@ int side(const Eigen::MatrixXd& matrix) {
   return static_cast<int>(matrix.rows());
 }
 
+// Calls a LAPACK routine twice: to ask for the size of its workspace, and then to compute.
+template <class Call>
+void with_workspace(const Call& call) {
+  double size = 0;
+  call(&size, &kQuery);
+  const int work_size = std::max(1, static_cast<int>(size));
+  std::vector<double> work(static_cast<std::size_t>(work_size));
+  call(work.data(), &work_size);
+}
+
 struct Factors {
   Eigen::MatrixXd matrix;
   std::vector<int> pivots;
@@ -78,15 +88,11 @@ Factors factor_near(const Eigen::MatrixXd& matrix, double eigenvalue) {
   for (double beside = 8 * std::numeric_limits<double>::epsilon(); info > 0; beside *= 3) {
     factors.matrix = matrix;
     factors.matrix.diagonal().array() -= eigenvalue + beside * std::max(1.0, std::abs(eigenvalue));
-    double size = 0;
     const auto call = [&](double* work, const int* work_size) {
       dsytrf_("L", &n, factors.matrix.data(), &n, factors.pivots.data(), work, work_size, &info, 1);
       CONSIM_ASSERT(info >= 0, info);
     };
-    call(&size, &kQuery);
-    const int work_size = std::max(1, static_cast<int>(size));
-    std::vector<double> work(static_cast<std::size_t>(work_size));
-    call(work.data(), &work_size);
+    with_workspace(call);
   }
   return factors;
 }
@@ -130,17 +136,14 @@ GeneralEigenvalues general_eigenvalues(Eigen::MatrixXd matrix) {
   Eigen::VectorXd re(n), im(n), scale(n), condition(n), unused(n);
   Eigen::MatrixXd left(n, n), right(n, n);
   int info = 0, low = 0, high = 0, integer_work = 0;
-  double size = 0, norm = 0;
+  double norm = 0;
   const auto call = [&](double* work, const int* work_size) {
     dgeevx_("B", "V", "V", "E", &n, matrix.data(), &n, re.data(), im.data(), left.data(), &n,
             right.data(), &n, &low, &high, scale.data(), &norm, condition.data(), unused.data(),
             work, work_size, &integer_work, &info, 1, 1, 1, 1);
     CONSIM_ASSERT(info == 0, info, n);
   };
-  call(&size, &kQuery);
-  const int work_size = static_cast<int>(size);
-  std::vector<double> work(static_cast<std::size_t>(work_size));
-  call(work.data(), &work_size);
+  with_workspace(call);
   result.values.real() = re;
   result.values.imag() = im;
   result.error = std::numeric_limits<double>::epsilon() * size_of_matrix / condition.minCoeff();
@@ -154,16 +157,12 @@ Eigen::VectorXd singular_values(Eigen::MatrixXd matrix) {
   const BlasThreads threads(1);
   std::vector<int> integer_work(8 * static_cast<std::size_t>(n));
   int info = 0;
-  double size = 0;
   const auto call = [&](double* work, const int* work_size) {
     dgesdd_("N", &n, &n, matrix.data(), &n, values.data(), nullptr, &kOne, nullptr, &kOne, work,
             work_size, integer_work.data(), &info, 1);
     CONSIM_ASSERT(info == 0, info, n);
   };
-  call(&size, &kQuery);
-  const int work_size = static_cast<int>(size);
-  std::vector<double> work(static_cast<std::size_t>(work_size));
-  call(work.data(), &work_size);
+  with_workspace(call);
   return values;
 }
 

@@ -7,6 +7,7 @@
 #include <limits>
 
 #include "base/check.h"
+#include "base/joined.h"
 #include "topologies/dense.h"
 #include "topologies/graph_structure.h"
 #include "topologies/optimal_weights.h"
@@ -190,17 +191,11 @@ MixingMatrix mix(const Graph& graph, MixingRule rule) {
   return {std::move(row_start), std::move(entries)};
 }
 
-MixingMatrix lazy(const MixingMatrix& w) {
-  std::vector<std::int64_t> row_start = {0};
-  std::vector<MixingWeight> entries;
-  row_start.reserve(static_cast<std::size_t>(w.nodes()) + 1);
-  entries.reserve(static_cast<std::size_t>(w.nonzeros()));
-  for (int i = 0; i < w.nodes(); ++i) {
-    for (const MixingWeight& entry : w.row(i))
-      entries.push_back({entry.column, 0.5 * entry.weight + (entry.column == i ? 0.5 : 0)});
-    row_start.push_back(static_cast<std::int64_t>(entries.size()));
-  }
-  return {std::move(row_start), std::move(entries)};
+MixingMatrix lazy(MixingMatrix w) {
+  for (int i = 0; i < w.nodes(); ++i)
+    for (MixingWeight& entry : w.mutable_row(i))
+      entry.weight = 0.5 * entry.weight + (entry.column == i ? 0.5 : 0);
+  return w;
 }
 
 Graph graph_of(const MixingMatrix& w) {
@@ -235,30 +230,28 @@ MixingCheck check_mixing(const MixingMatrix& w) {
 }
 
 std::string warnings(const MixingCheck& check) {
-  std::string text;
-  const auto add = [&text](const std::string& sentence) {
-    if (!text.empty()) text += "; ";
-    text += sentence;
-  };
+  std::vector<std::string> sentences;
   if (!check.row_stochastic())
-    add(fmt::format(
+    sentences.push_back(fmt::format(
         "row sums differ from 1 by up to {:.3g} (node {}): gossip changes the parameters of nodes "
         "that already agree",
         check.max_row_sum_error, check.worst_row));
   if (!check.column_stochastic())
-    add(fmt::format(
+    sentences.push_back(fmt::format(
         "column sums differ from 1 by up to {:.3g} (node {}): gossip doesn't preserve the average",
         check.max_column_sum_error, check.worst_column));
   if (check.min_weight < 0)
-    add(check.smallest.from == check.smallest.to
+    sentences.push_back(
+        check.smallest.from == check.smallest.to
             ? fmt::format("node {}'s self-weight is {:.3g}", check.smallest.from, check.min_weight)
             : fmt::format("node {} gives weight {:.3g} to node {}", check.smallest.from,
                           check.min_weight, check.smallest.to));
   if (!check.rooted)
-    add("W is disconnected: gossip alone reaches no consensus");
+    sentences.push_back("W is disconnected: gossip alone reaches no consensus");
   else if (!check.connected)
-    add("W isn't strongly connected: information from some nodes never reaches the others");
-  return text;
+    sentences.push_back(
+        "W isn't strongly connected: information from some nodes never reaches the others");
+  return base::joined(sentences, "; ");
 }
 
 }  // namespace consim::topologies

@@ -84,7 +84,7 @@ std::optional<Mixing> parse_mixing(std::string_view text);
 MixingMatrix mix(const Graph& graph, MixingRule rule);
 
 /// Returns (I + W) / 2. O(n + E).
-MixingMatrix lazy(const MixingMatrix& w);
+MixingMatrix lazy(MixingMatrix w);
 
 /// Tolerance for row and column sums to count as 1, and for w_ij and w_ji to count as equal.
 inline constexpr double kStochasticTolerance = 1e-12;

@@ -38,6 +38,10 @@ class MixingMatrix {
     return std::span(entries_).subspan(first,
                                        static_cast<std::size_t>(row_start_[index + 1]) - first);
   }
+  /// Returns a row whose weights may be changed, but not its columns.
+  std::span<MixingWeight> mutable_row(int i) {
+    return {entries_.data() + row_start_[static_cast<std::size_t>(i)], row(i).size()};
+  }
   /// Returns w_ij, or 0 if it isn't stored. O(log row length).
   double weight(int i, int j) const;
   /// Compute result <- W x and result <- Wᵀ x. Both spans have n entries and must not alias.

@@ -24,11 +24,10 @@ void check_numbers(const std::vector<double>& values, const char* key, bool zero
                    std::vector<base::Problem>& problems) {
   for (const double value : values) {
     if ((0 < value || (zero_allowed && value == 0)) && value < 1) continue;
-    base::Problem problem;
-    problem.key = key;
-    problem.what = fmt::format("{} is out of range", value);
-    problem.allowed = fmt::format("expected 0 {} {} < 1", zero_allowed ? "<=" : "<", key);
-    problems.push_back(std::move(problem));
+    problems.push_back(
+        {.key = key,
+         .what = fmt::format("{} is out of range", value),
+         .allowed = fmt::format("expected 0 {} {} < 1", zero_allowed ? "<=" : "<", key)});
   }
 }
 

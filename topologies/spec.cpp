@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
 #include <utility>
 
+#include "base/c_locale.h"
 #include "base/check.h"
 #include "base/description/tagged.h"
 #include "base/joined.h"
@@ -221,7 +221,7 @@ std::string to_string(const TopologySpec& spec) {
   if (spec.mixing != default_mixing(facts(spec)))
     options.push_back("mixing=" + to_string(spec.mixing));
   if (!last.empty()) options.push_back(last);
-  return family.names.front() + (options.empty() ? "" : ":") + join(options, ",");
+  return family.names.front() + (options.empty() ? "" : ":") + base::joined(options, ",");
 }
 
 FamilyFacts facts(const TopologySpec& spec) {
@@ -255,24 +255,13 @@ constexpr std::size_t kMaxText = 1000;
 constexpr std::string_view kSyntax = "expected family:key=value,…, such as torus:rows=4,cols=8";
 
 [[noreturn]] void refuse(std::string_view text, std::string what) {
-  base::Problem problem;
-  problem.file = std::string(text.substr(0, 60));
-  problem.what = std::move(what);
-  problem.allowed = std::string(kSyntax);
-  throw base::InputError(std::move(problem));
+  base::refuse_file(std::string(text.substr(0, 60)), std::move(what), std::string(kSyntax));
 }
 
 // Parses numbers and booleans. Anything else is a string.
 Value value_of(const std::string& text) {
-  const char* const end = text.data() + text.size();
-  std::int64_t whole = 0;
-  double real = 0;
-  if (const auto [rest, error] = std::from_chars(text.data(), end, whole);
-      error == std::errc() && rest == end)
-    return {whole, {}};
-  if (const auto [rest, error] = std::from_chars(text.data(), end, real);
-      error == std::errc() && rest == end)
-    return {real, {}};
+  if (const auto whole = base::parse_number<std::int64_t>(text)) return {*whole, {}};
+  if (const auto real = base::parse_number<double>(text)) return {*real, {}};
   if (text == "true" || text == "false") return {text == "true", {}};
   return {text, {}};
 }
@@ -447,12 +436,11 @@ MixingMatrix weights_of_file(const std::string& path, const Graph& graph, std::s
   for (NodeId i = 0; i < graph.nodes(); ++i)
     for (const MixingWeight& entry : w.row(i)) {
       if (entry.column == i || entry.weight == 0 || graph.has_edge(entry.column, i)) continue;
-      throw base::InputError(base::Problem{
-          .file = path,
-          .what = fmt::format(
-              "row {}, column {}: found the weight {} between nodes that aren't neighbors", i,
-              entry.column, entry.weight),
-          .allowed = "expected nonzero weights only on the diagonal and on edges"});
+      base::refuse_file(
+          path,
+          fmt::format("row {}, column {}: found the weight {} between nodes that aren't neighbors",
+                      i, entry.column, entry.weight),
+          "expected nonzero weights only on the diagonal and on edges");
     }
   return w;
 }

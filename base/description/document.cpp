@@ -7,10 +7,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <sstream>
 #include <vector>
 
+#include "base/c_locale.h"
 #include "base/errors.h"
 #include "base/file_kinds.h"
 
@@ -148,10 +148,8 @@ Found descend(const Value& value, std::string_view key) {
                             : Found{&entry->value, entry->value.place};
   }
   if (const Array* array = value.get<Array>()) {
-    std::size_t index = 0;
-    const auto [end, error] = std::from_chars(key.data(), key.data() + key.size(), index);
-    if (error == std::errc{} && end == key.data() + key.size() && index < array->size())
-      return {&(*array)[index], (*array)[index].place};
+    const auto index = base::parse_number<std::size_t>(key);
+    if (index && *index < array->size()) return {&(*array)[*index], (*array)[*index].place};
   }
   return {nullptr, value.place};
 }

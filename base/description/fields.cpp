@@ -6,27 +6,22 @@
 #include "base/check.h"
 #include "base/description/document.h"
 #include "base/description/tagged.h"
+#include "base/joined.h"
 
 namespace consim::description {
-std::string join(const std::vector<std::string>& names, const std::string& separator) {
-  std::string text;
-  for (const std::string& name : names) text += (text.empty() ? "" : separator) + name;
-  return text;
-}
-
 namespace {
 
 // Lists the allowed keys, for example: expected one of kind; rows goes with kind = "sketch"
 std::string allowed_keys(const std::vector<std::string>& names, const Tag& tag,
                          const std::string& key) {
   constexpr std::size_t kListed = 4;
-  std::string text = "expected one of " + join(names, ", ");
+  std::string text = "expected one of " + base::joined(names, ", ");
   std::vector<std::string> others = tag.others ? tag.others(key) : std::vector<std::string>();
   if (others.empty()) return text;
   const bool more = others.size() > kListed;
   if (more) others.resize(kListed);
-  return text + "; " + key + " goes with " + tag.key + " = \"" + join(others, "\", \"") + '"' +
-         (more ? ", …" : "");
+  return text + "; " + key + " goes with " + tag.key + " = \"" + base::joined(others, "\", \"") +
+         '"' + (more ? ", …" : "");
 }
 
 // Returns the entries under any of a key's names, by location. Later ones override earlier ones.

@@ -2,28 +2,23 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <optional>
 #include <string_view>
 #include <utility>
 
+#include "base/c_locale.h"
 #include "base/description/document.h"
+#include "base/text_table.h"
 
 namespace consim::description {
 
 namespace {
 
-std::string trimmed(const std::string& text) {
-  const std::size_t begin = text.find_first_not_of(' ');
-  if (begin == std::string::npos) return {};
-  return text.substr(begin, text.find_last_not_of(' ') + 1 - begin);
-}
-
 // Parses an override's value. Text that starts like a string, list or table must be valid TOML. Any
 // other invalid TOML is treated as an unquoted string.
 std::optional<Value> value_of(const std::string& text, const Place& place) {
   if (std::optional<Value> value = parse_value(text, place)) return value;
-  const std::string word = trimmed(text);
+  const std::string word(base::trimmed(text));
   if (!word.empty() && std::string_view("\"'[{").find(word.front()) != std::string_view::npos)
     return std::nullopt;
   return Value{word, place};
@@ -37,7 +32,7 @@ std::optional<Change> read_override(const std::string& text, int source, Report&
                               .allowed = "expected key=value, such as topology.nodes=8"});
     return std::nullopt;
   }
-  result.key = trimmed(text.substr(0, equals));
+  result.key = base::trimmed(text.substr(0, equals));
   const std::vector<std::string> path = parts_of(result.key);
   if (path.size() > static_cast<std::size_t>(kMaxDepth)) {
     report.add(result.place, {.what = "the key has too many parts",
@@ -68,11 +63,8 @@ std::optional<Change> read_override(const std::string& text, int source, Report&
 
 // Returns the list element at the index given by `part`, or null if there is none.
 Value* element(Array& array, const std::string& part) {
-  std::size_t index = 0;
-  const auto [end, error] = std::from_chars(part.data(), part.data() + part.size(), index);
-  const bool good =
-      error == std::errc{} && end == part.data() + part.size() && index < array.size();
-  return good ? &array[index] : nullptr;
+  const auto index = base::parse_number<std::size_t>(part);
+  return index && *index < array.size() ? &array[*index] : nullptr;
 }
 
 Entry& entry(Table& table, const std::string& part, const Place& place) {

@@ -1,8 +1,10 @@
 #include "base/description/tagged.h"
 
 #include <algorithm>
-#include <charconv>
 #include <memory>
+
+#include "base/c_locale.h"
+#include "base/joined.h"
 
 namespace consim::description {
 namespace {
@@ -10,6 +12,29 @@ namespace {
 bool same(const KeyDoc& a, const KeyDoc& b) {
   return a.name == b.name && a.allowed == b.allowed && a.default_text == b.default_text &&
          a.doc == b.doc;
+}
+
+// Merges the key documentation of all options. Keys shared by several options appear once.
+std::vector<KeyDoc> merge_docs(const std::string& tag,
+                               const std::vector<std::vector<KeyDoc>>& by_option,
+                               const std::vector<std::string>& labels) {
+  std::vector<KeyDoc> merged;
+  std::vector<std::vector<std::string>> owners;
+  for (std::size_t i = 0; i < by_option.size(); ++i)
+    for (const KeyDoc& doc : by_option[i]) {
+      const auto known =
+          std::ranges::find_if(merged, [&](const KeyDoc& other) { return same(doc, other); });
+      if (known == merged.end()) {
+        merged.push_back(doc);
+        owners.push_back({labels[i]});
+      } else {
+        owners[static_cast<std::size_t>(known - merged.begin())].push_back(labels[i]);
+      }
+    }
+  for (std::size_t i = 0; i < merged.size(); ++i)
+    if (owners[i].size() < labels.size())
+      merged[i].condition = tag + " = " + base::joined(owners[i], ", ");
+  return merged;
 }
 
 // The reader, the writer and the documentation of a tagged table, for values of any type.
@@ -106,7 +131,7 @@ struct TaggedTable {
       schemas.push_back({option.names, option.pattern, option.fields.schemas(option.prototype)});
       if (!option.pattern.empty()) patterns.push_back(option.pattern);
     }
-    if (!patterns.empty()) tags = either_schema(tags, pattern_schema(join(patterns, "|")));
+    if (!patterns.empty()) tags = either_schema(tags, pattern_schema(base::joined(patterns, "|")));
     KeySchema key{.name = tag, .values = tags};
     key.values.set("description", {doc, {}});
     if (!layout.default_tag.empty()) key.values.set("default", {layout.default_tag, {}});
@@ -136,31 +161,8 @@ struct TaggedTable {
 std::optional<int> number_of_tag(const std::string& tag, const std::string& name) {
   if (!tag.starts_with(name) || tag.size() == name.size() || tag[name.size()] == '0')
     return std::nullopt;
-  int number = 0;
-  const char* end = tag.data() + tag.size();
-  const auto [rest, error] = std::from_chars(tag.data() + name.size(), end, number);
-  return error == std::errc{} && rest == end && number > 0 ? std::optional(number) : std::nullopt;
-}
-
-std::vector<KeyDoc> merge_docs(const std::string& tag,
-                               const std::vector<std::vector<KeyDoc>>& by_option,
-                               const std::vector<std::string>& labels) {
-  std::vector<KeyDoc> merged;
-  std::vector<std::vector<std::string>> owners;
-  for (std::size_t i = 0; i < by_option.size(); ++i)
-    for (const KeyDoc& doc : by_option[i]) {
-      const auto known =
-          std::ranges::find_if(merged, [&](const KeyDoc& other) { return same(doc, other); });
-      if (known == merged.end()) {
-        merged.push_back(doc);
-        owners.push_back({labels[i]});
-      } else {
-        owners[static_cast<std::size_t>(known - merged.begin())].push_back(labels[i]);
-      }
-    }
-  for (std::size_t i = 0; i < merged.size(); ++i)
-    if (owners[i].size() < labels.size()) merged[i].condition = tag + " = " + join(owners[i], ", ");
-  return merged;
+  const auto number = base::parse_number<int>(tag.substr(name.size()));
+  return number > 0 ? number : std::nullopt;
 }
 
 TaggedFormat::TaggedFormat(const std::string& tag, const std::string& doc, const TagLayout& layout,

@@ -21,11 +21,9 @@
 #include <vector>
 
 #include "base/description/fields.h"
+#include "base/joined.h"
 
 namespace consim::description {
-
-/// Joins names with a separator: "a, b, c".
-std::string join(const std::vector<std::string>& names, const std::string& separator);
 
 template <class V>
 struct Option {
@@ -41,7 +39,9 @@ struct Option {
   std::string pattern = {};  ///< regular expression for other tag values; may be empty
 
   /// Returns the label in the reference: "cifar10, cifar100", or "resnet20, …" for a pattern.
-  std::string label() const { return note.empty() ? join(names, ", ") : names.front() + ", …"; }
+  std::string label() const {
+    return note.empty() ? base::joined(names, ", ") : names.front() + ", …";
+  }
 };
 
 struct TagLayout {
@@ -49,11 +49,6 @@ struct TagLayout {
   std::string default_tag = {};  ///< if empty, the tag is required
   bool bare = false;             ///< the tag value alone is accepted instead of a table
 };
-
-/// Merges the key documentation of all options. Keys shared by several options appear once.
-std::vector<KeyDoc> merge_docs(const std::string& tag,
-                               const std::vector<std::vector<KeyDoc>>& by_option,
-                               const std::vector<std::string>& labels);
 
 /// Describes a tag that ends in a number, such as "resnet20".
 template <class A>

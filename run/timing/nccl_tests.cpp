@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <iterator>
 #include <set>
@@ -11,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/c_locale.h"
 #include "base/errors.h"
 #include "base/joined.h"
 #include "base/text_table.h"
@@ -111,12 +111,10 @@ class NcclLog {
 
   double number(const Words& row, const std::string& name) const {
     const std::string& text = row[place(name)];
-    const char* last = text.data() + text.size();
-    double value = 0;
-    const auto [end, error] = std::from_chars(text.data(), last, value);
-    if (error != std::errc{} || end != last || !std::isfinite(value))
+    const auto value = base::parse_number<double>(text);
+    if (!value || !std::isfinite(*value))
       refuse(fmt::format("found \"{}\" in the column {}", text, name), "a number");
-    return value;
+    return *value;
   }
 
   // Older versions don't name the collective, but an all-reduce has a reduction, no root, and a bus

@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <utility>
 
+#include "base/c_locale.h"
 #include "base/names.h"
 #include "base/text_table.h"
 
@@ -25,10 +25,7 @@ std::optional<std::string_view> after_word(std::string_view text, std::string_vi
 }
 
 std::optional<int> end_number(std::string_view text) {
-  int number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size() || text[0] == '-') return {};
-  return number;
+  return text.starts_with('-') ? std::nullopt : base::parse_number<int>(text);
 }
 
 // Returns every way to read a text as two ends, since their names may contain dashes and blanks.

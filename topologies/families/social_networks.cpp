@@ -28,7 +28,9 @@ description::Part<Karate> Karate::part() {
 
 FamilyFacts Karate::facts() const { return {.nodes = 34}; }
 
-Graph make_graph(const Karate&) { return Graph::undirected(34, kFriends); }
+Graph make_graph(const Karate&) {
+  return Graph::undirected(34, {kFriends.begin(), kFriends.end()});
+}
 
 namespace {
 
@@ -56,6 +58,8 @@ description::Part<DavisWomen> DavisWomen::part() {
 
 FamilyFacts DavisWomen::facts() const { return {.nodes = 32}; }
 
-Graph make_graph(const DavisWomen&) { return Graph::undirected(32, kVisits); }
+Graph make_graph(const DavisWomen&) {
+  return Graph::undirected(32, {kVisits.begin(), kVisits.end()});
+}
 
 }  // namespace consim::topologies

@@ -9,7 +9,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -19,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/c_locale.h"
 #include "base/text_table.h"
 #include "topologies/files/graph_file.h"
 #include "topologies/graph.h"
@@ -143,11 +143,8 @@ class Words {
   /// Parses the next word as an integer >= 0. Returns nullopt at the end of the line.
   std::optional<std::int64_t> next_number() {
     if (!next()) return std::nullopt;
-    std::int64_t value = -1;
-    const char* last = word().data() + word().size();
-    const auto [end, error] = std::from_chars(word().data(), last, value);
-    if (error != std::errc() || end != last || value < 0)
-      refuse(fmt::format("\"{:.60}\"", word()), "expected an integer >= 0");
+    const auto value = base::parse_number<std::int64_t>(word());
+    if (!value || *value < 0) refuse(fmt::format("\"{:.60}\"", word()), "expected an integer >= 0");
     return value;
   }
   std::int64_t number(const char* what) {

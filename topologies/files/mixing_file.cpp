@@ -214,10 +214,9 @@ MixingMatrix parse_mixing_matrix(std::string_view text, const std::string& name,
   for (std::size_t k = 0; k < weights.size(); ++k) {
     const Weight& entry = weights[k];
     if (k > 0 && weights[k - 1].row == entry.row && weights[k - 1].column == entry.column)
-      throw base::InputError(base::Problem{
-          .file = name,
-          .what = fmt::format("row {}, column {} is given twice", entry.row, entry.column),
-          .allowed = "expected each entry once"});
+      base::refuse_file(name,
+                        fmt::format("row {}, column {} is given twice", entry.row, entry.column),
+                        "expected each entry once");
     entries.push_back({entry.column, entry.weight});
     row_start[static_cast<std::size_t>(entry.row) + 1] = static_cast<std::int64_t>(entries.size());
   }
@@ -226,36 +225,22 @@ MixingMatrix parse_mixing_matrix(std::string_view text, const std::string& name,
 
 namespace {
 
-void divide(std::vector<double>& weights, const MixingMatrix& w, bool by_columns) {
+void divide(MixingMatrix& w, bool by_columns) {
   std::vector<double> sums(static_cast<std::size_t>(w.nodes()));
-  for (const bool dividing : {false, true}) {
-    std::size_t k = 0;
+  for (const bool dividing : {false, true})
     for (int i = 0; i < w.nodes(); ++i)
-      for (const MixingWeight& entry : w.row(i)) {
+      for (MixingWeight& entry : w.mutable_row(i)) {
         double& sum = sums[static_cast<std::size_t>(by_columns ? entry.column : i)];
         if (dividing)
-          weights[k] /= sum;
+          entry.weight /= sum;
         else
-          sum += weights[k];
-        ++k;
+          sum += entry.weight;
       }
-  }
-}
-
-MixingMatrix with_weights(const MixingMatrix& w, const std::vector<double>& weights) {
-  std::vector<std::int64_t> row_start = {0};
-  std::vector<MixingWeight> entries;
-  for (int i = 0; i < w.nodes(); ++i) {
-    for (const MixingWeight& entry : w.row(i))
-      entries.push_back({entry.column, weights[entries.size()]});
-    row_start.push_back(static_cast<std::int64_t>(entries.size()));
-  }
-  return {std::move(row_start), std::move(entries)};
 }
 
 // Scales rows and columns by the same factors. The self-weights absorb the remaining error.
-MixingMatrix symmetric_with_exact_sums(const MixingMatrix& w) {
-  std::vector<double> scale, weights;
+MixingMatrix symmetric_with_exact_sums(MixingMatrix w) {
+  std::vector<double> scale;
   for (int i = 0; i < w.nodes(); ++i) {
     double sum = 0;
     for (const MixingWeight& entry : w.row(i)) sum += entry.weight;
@@ -263,19 +248,14 @@ MixingMatrix symmetric_with_exact_sums(const MixingMatrix& w) {
   }
   for (int i = 0; i < w.nodes(); ++i) {
     double rest = 1;
-    std::size_t own = 0;
-    for (const MixingWeight& entry : w.row(i)) {
-      const double factor =
+    for (MixingWeight& entry : w.mutable_row(i)) {
+      entry.weight *=
           scale[static_cast<std::size_t>(i)] * scale[static_cast<std::size_t>(entry.column)];
-      if (entry.column == i)
-        own = weights.size();
-      else
-        rest -= entry.weight * factor;
-      weights.push_back(entry.weight * factor);
+      if (entry.column != i) rest -= entry.weight;
     }
-    weights[own] = rest;
+    std::ranges::find(w.mutable_row(i), i, &MixingWeight::column)->weight = rest;
   }
-  return with_weights(w, weights);
+  return w;
 }
 
 }  // namespace
@@ -288,13 +268,10 @@ std::optional<MixingMatrix> with_exact_sums(const MixingMatrix& w) {
       (check.row_stochastic() && (!columns || check.column_stochastic())))
     return std::nullopt;
   if (check.max_asymmetry == 0) return symmetric_with_exact_sums(w);
-  std::vector<double> weights;
-  for (int i = 0; i < w.nodes(); ++i)
-    for (const MixingWeight& entry : w.row(i)) weights.push_back(entry.weight);
+  MixingMatrix scaled = w;
   for (int pass = 0; pass < kMaxPasses; ++pass) {
-    if (columns) divide(weights, w, true);
-    divide(weights, w, false);
-    MixingMatrix scaled = with_weights(w, weights);
+    if (columns) divide(scaled, true);
+    divide(scaled, false);
     if (!columns || check_mixing(scaled).doubly_stochastic()) return scaled;
   }
   return std::nullopt;
