@@ -239,6 +239,12 @@ Value convert(const toml::node& node) {
 
 }  // namespace
 
+std::optional<double> as_number(const Value& value) {
+  if (const auto* whole = value.get<std::int64_t>()) return static_cast<double>(*whole);
+  if (const auto* found = value.get<double>()) return *found;
+  return std::nullopt;
+}
+
 void set_places(Value& value, const Place& place) {
   value.place = place;
   if (Table* table = value.get<Table>())

@@ -94,6 +94,9 @@ struct Document {
 /// Gives a value, and all keys and values inside it, this place.
 void set_places(Value& value, const Place& place);
 
+/// Returns an integer or a floating-point value as a double, and otherwise nothing.
+std::optional<double> as_number(const Value& value);
+
 /// Formats a value for an error message: `"ring"`, `0.5`, `a list of 3`.
 std::string found_text(const Value& value);
 

@@ -34,12 +34,6 @@ std::string range_text(const NumberRange& range) {
   return "a finite number";
 }
 
-std::optional<double> as_number(const Value& value) {
-  if (const auto* whole = value.get<std::int64_t>()) return static_cast<double>(*whole);
-  if (const auto* found = value.get<double>()) return *found;
-  return std::nullopt;
-}
-
 bool printable(const std::string& text) {
   return std::ranges::none_of(text, [](char c) {
     const auto code = static_cast<unsigned char>(c);

@@ -50,15 +50,12 @@ Scenario part_up_to(std::size_t phase, Scenario scenario) {
   scenario.run = training_keys(scenario.run);
   scenario.output = {};
   drop_idle_choices(scenario);
-  if (scenario.phase.empty()) {
-    scenario.algorithm.control = {};
-    return scenario;
-  }
+  turn_off_control(scenario, phase);
+  if (scenario.phase.empty()) return scenario;
   scenario.phase.resize(phase + 1);
   for (Phase& one : scenario.phase)
     if (!one.algorithm) one.algorithm = scenario.algorithm;
   scenario.algorithm = {};
-  scenario.phase[phase].algorithm->control = {};
   return scenario;
 }
 

@@ -1,5 +1,5 @@
-// Documentation of the scenario keys, generated from the schema that parses them: Markdown for the
-// reference page, and a JSON Schema for editors.
+// Documentation of the scenario keys, generated from the schema that parses them: a list of all
+// keys, and a JSON Schema for editors.
 #pragma once
 
 #include <string>
@@ -8,9 +8,6 @@
 #include "base/description/document.h"
 
 namespace consim::scenarios {
-
-/// Returns the generated part of docs/scenario.md, which follows the introduction.
-std::string scenario_reference();
 
 struct ScenarioKey {
   std::string path;     ///< "optimizer.learning_rate"

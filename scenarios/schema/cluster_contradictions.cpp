@@ -55,8 +55,10 @@ class ClusterContradictions : private Inspection {
       check_profile("cluster.network.link", *cluster.network.link, sim::load_link);
   }
 
-  // Returns what attackers select.
-  const char* unit() const { return scenario_.cluster.clients ? "client" : "node"; }
+  void reject_index(const std::string& key, const char* one, int index, std::int64_t all) const {
+    add(key, fmt::format("there is no {} {}", one, index),
+        fmt::format("expected 0 to {}", all - 1));
+  }
 
   void reject_share(const std::string& key, double fraction, int all, const char* one) const {
     if (fraction > 0)
@@ -76,8 +78,7 @@ class ClusterContradictions : private Inspection {
     const auto* given = std::get_if<sim::SlowNodes>(&scenario_.cluster.stragglers);
     if (given == nullptr) return;
     if (const int last = given->slow.rbegin()->first; last >= all)
-      add(fmt::format("cluster.stragglers.slow.{}", last),
-          fmt::format("there is no {} {}", one, last), fmt::format("expected 0 to {}", all - 1));
+      reject_index(fmt::format("cluster.stragglers.slow.{}", last), one, last, all);
     for (const int server : servers(scenario_))
       if (given->slow.contains(server))
         add(fmt::format("cluster.stragglers.slow.{}", server),
@@ -101,8 +102,7 @@ class ClusterContradictions : private Inspection {
     if (given == nullptr || !sound({"cluster.outages", "topology"})) return;
     for (std::size_t i = 0; i < given->list.size(); ++i)
       if (const int node = given->list[i].node; node >= nodes())
-        add(fmt::format("cluster.outages.list.{}.node", i),
-            fmt::format("there is no node {}", node), fmt::format("expected 0 to {}", nodes() - 1));
+        reject_index(fmt::format("cluster.outages.list.{}.node", i), "node", node, nodes());
   }
 
   void check_members() const {
@@ -113,8 +113,7 @@ class ClusterContradictions : private Inspection {
       const int node = given->list[i].node;
       const std::string key = fmt::format("cluster.members.list.{}.node", i);
       if (node >= nodes())
-        add(key, fmt::format("there is no node {}", node),
-            fmt::format("expected 0 to {}", nodes() - 1));
+        reject_index(key, "node", node, nodes());
       else if (!nodes_so_far.insert(node).second)
         add(key, fmt::format("node {} appears twice", node), "expected each node once");
     }
@@ -124,7 +123,7 @@ class ClusterContradictions : private Inspection {
     const sim::Attack& attack = scenario_.cluster.attackers;
     if (!sound({"cluster.attackers", "cluster.clients", "topology"})) return;
     const int all = clients(scenario_);
-    const char* const one = unit();
+    const char* const one = scenario_.cluster.clients ? "client" : "node";  // what attackers select
     const auto [fraction, named] = std::visit(
         []<class Kind>(const Kind& kind) -> sim::AttackingNodes {
           if constexpr (std::is_same_v<Kind, sim::NoAttack>)
@@ -138,8 +137,7 @@ class ClusterContradictions : private Inspection {
     const std::set<int> each(named.begin(), named.end());
     const char* const key = "cluster.attackers.nodes";
     if (!each.empty() && *each.rbegin() >= all)
-      add(key, fmt::format("there is no {} {}", one, *each.rbegin()),
-          fmt::format("expected 0 to {}", all - 1));
+      reject_index(key, one, *each.rbegin(), all);
     else if (each.size() < named.size())
       add(key, fmt::format("a {} appears twice", one), fmt::format("expected each {} once", one));
     else if (std::ssize(each) == all)
@@ -157,8 +155,7 @@ class ClusterContradictions : private Inspection {
     if (edges.empty() || !sound({"output.messages", "topology"})) return;
     for (std::size_t i = 0; i < edges.size(); ++i)
       if (const int last = std::max(edges[i].from, edges[i].to); last >= nodes())
-        add(fmt::format("output.messages.{}", i), fmt::format("there is no node {}", last),
-            fmt::format("expected 0 to {}", nodes() - 1));
+        reject_index(fmt::format("output.messages.{}", i), "node", last, nodes());
     if (scenario_.run.timing_only)
       add("output.messages", "messages have no content in a timing-only run",
           "remove this key, or set run.timing_only = false");
@@ -188,8 +185,7 @@ class ClusterContradictions : private Inspection {
         return add(key, fmt::format("lists client {} twice", *twice),
                    "expected different clients within a round");
       if (sorted.back() >= clients(scenario_))
-        return add(key, fmt::format("there is no client {}", sorted.back()),
-                   fmt::format("expected 0 to {}", clients(scenario_) - 1));
+        return reject_index(key, "client", sorted.back(), clients(scenario_));
     }
   }
 

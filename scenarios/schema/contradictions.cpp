@@ -28,6 +28,7 @@ std::vector<sim::Exchange> controlled_exchanges(const sim::Rule& rule) {
   return found;
 }
 
+// Checks algorithms and consensus control against each other, the optimizer, topology and workload.
 class GossipContradictions : private Inspection {
  public:
   using Inspection::Inspection;
@@ -233,25 +234,6 @@ class GossipContradictions : private Inspection {
           "expected each epoch above the one before");
   }
 };
-
-}  // namespace
-
-// Checks algorithms and consensus control against each other, the optimizer, topology and workload.
-static void find_gossip_contradictions(const Scenario& scenario, const Value& root,
-                                       Report& report) {
-  GossipContradictions(scenario, root, report).find();
-}
-
-void require_consistent_algorithms(const Scenario& scenario) {
-  Report report({""});
-  find_gossip_contradictions(scenario, {Table{}, {}}, report);
-  if (!servers(scenario).empty()) find_cluster_contradictions(scenario, {Table{}, {}}, report);
-  std::vector<base::Problem> problems = report.sorted();
-  for (base::Problem& problem : problems) problem.line = problem.column = 0;  // there is no text
-  if (!problems.empty()) throw base::InputError(std::move(problems));
-}
-
-namespace {
 
 class Contradictions : private Inspection {
  public:
@@ -533,10 +515,18 @@ class Contradictions : private Inspection {
 
 }  // namespace
 
+void require_consistent_algorithms(const Scenario& scenario) {
+  Report report({""});
+  const Value root{Table{}, kNoText};
+  GossipContradictions(scenario, root, report).find();
+  if (!servers(scenario).empty()) find_cluster_contradictions(scenario, root, report);
+  report.throw_if_any();
+}
+
 void find_contradictions(const Scenario& scenario, const Value& root, Report& report) {
   find_cluster_contradictions(scenario, root, report);
   if (scenario.script) return;
-  find_gossip_contradictions(scenario, root, report);
+  GossipContradictions(scenario, root, report).find();
   Contradictions(scenario, root, report).find();
 }
 

@@ -354,12 +354,7 @@ class Reader {
 }  // namespace
 
 bool same_value(const Value& a, const Value& b) {
-  const auto number = [](const Value& value) -> std::optional<double> {
-    if (const auto* whole = value.get<std::int64_t>()) return static_cast<double>(*whole);
-    if (const auto* found = value.get<double>()) return *found;
-    return std::nullopt;
-  };
-  if (number(a) && number(b)) return *number(a) == *number(b);
+  if (as_number(a) && as_number(b)) return as_number(a) == as_number(b);
   return a.data.index() == b.data.index() && print_value(a) == print_value(b);
 }
 

@@ -418,19 +418,10 @@ Format<WorkloadConfig> workload_format() {
 
 namespace {
 
-// The keys are documented once, under [topology].
-Format<topologies::TopologySpec> phase_topology() {
-  Format<topologies::TopologySpec> format = topologies::topology_format();
-  format.allowed = "a table with the keys of `[topology]`";
-  format.inner.clear();
-  format.section = false;
-  return format;
-}
-
-// The keys are documented once, under [algorithm].
-Format<AlgorithmConfig> phase_algorithm() {
-  Format<AlgorithmConfig> format = algorithm_format();
-  format.allowed = "a table with the keys of `[algorithm]`";
+// Returns the format of a table whose keys are documented once, under `[section]`.
+template <class T>
+Format<T> like_section(Format<T> format, const std::string& what, const char* section) {
+  format.allowed = fmt::format("{} with the keys of `[{}]`", what, section);
   format.inner.clear();
   format.section = false;
   return format;
@@ -490,17 +481,9 @@ Format<PhaseEnd> phase_end() {
   return {allowed, schema, read, write};
 }
 
-// The keys are documented once, under [optimizer.learning_rate].
-Format<sim::LearningRate> phase_learning_rate() {
-  Format<sim::LearningRate> format = sim::LearningRate::format();
-  format.allowed += " with the keys of `[optimizer.learning_rate]`";
-  format.inner.clear();
-  format.section = false;
-  return format;
-}
-
 Format<PhaseOptimizer> phase_optimizer() {
   const std::string absent = "inherited from the scenario";
+  const Format<sim::LearningRate> rate = sim::LearningRate::format();
   Fields<PhaseOptimizer> fields;
   fields
       .add(&PhaseOptimizer::momentum, optional(number({.least = 0, .below = 1}), absent),
@@ -513,7 +496,8 @@ Format<PhaseOptimizer> phase_optimizer() {
       .add(
           &PhaseOptimizer::learning_rate_factor, number({.above = 0, .most = 1e6}),
           {.name = "learning_rate_factor", .doc = "multiplier for the learning rate in this phase"})
-      .add(&PhaseOptimizer::learning_rate, optional(phase_learning_rate(), absent),
+      .add(&PhaseOptimizer::learning_rate,
+           optional(like_section(rate, rate.allowed, "optimizer.learning_rate"), absent),
            {.name = "learning_rate",
             .doc = "learning rate schedule for this phase, evaluated as if it spanned the whole "
                    "run; a number sets a constant rate"});
@@ -525,6 +509,8 @@ Format<PhaseOptimizer> phase_optimizer() {
 }  // namespace
 
 Format<std::vector<Phase>> phases_format() {
+  const auto algorithm = like_section(algorithm_format(), "a table", "algorithm");
+  const auto topology = like_section(topologies::topology_format(), "a table", "topology");
   Fields<Phase> fields;
   fields
       .add(&Phase::until, optional(phase_end(), "until_epoch is given instead"),
@@ -535,11 +521,11 @@ Format<std::vector<Phase>> phases_format() {
       .add(&Phase::until_epoch,
            optional(integer<std::int64_t>(1, kMaxEpochs), "until is given instead"),
            {.name = "until_epoch", .doc = "the last epoch of the phase"})
-      .add(&Phase::algorithm, optional(phase_algorithm(), "inherited from the scenario"),
+      .add(&Phase::algorithm, optional(algorithm, "inherited from the scenario"),
            {.name = "algorithm", .doc = "the training algorithm in this phase"})
       .add(&Phase::optimizer, optional(phase_optimizer(), "inherited from the scenario"),
            {.name = "optimizer", .doc = "optimizer hyperparameters to override in this phase"})
-      .add(&Phase::topology, optional(phase_topology(), "inherited from the scenario"),
+      .add(&Phase::topology, optional(topology, "inherited from the scenario"),
            {.name = "topology", .doc = "the communication topology in this phase"});
   return tables_of(table(fields, {.section = true}), "a single phase");
 }

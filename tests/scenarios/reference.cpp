@@ -1,13 +1,18 @@
 // The reference page and the example files are what the program reads.
+#include <fmt/format.h>
 #include <algorithm>
+
 #include <boost/test/unit_test.hpp>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 
+#include "base/description/fields.h"
 #include "base/description/report.h"
 #include "scenarios/loading/key_docs.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/schema/scenario_schema.h"
+#include "sim/cluster/nodes/profiles.h"
 #include "tests/scenarios/loading.h"
 
 namespace consim::scenarios {
@@ -15,6 +20,56 @@ BOOST_AUTO_TEST_SUITE(reference)
 namespace {
 
 using namespace description;
+
+std::string capitalized(std::string text) {
+  if (!text.empty() && text[0] >= 'a' && text[0] <= 'z')
+    text[0] = static_cast<char>(text[0] - 'a' + 'A');
+  return text;
+}
+
+void add_rows(const std::vector<KeyDoc>& docs, const std::string& prefix, std::string& text) {
+  for (const KeyDoc& doc : docs) {
+    if (doc.section && prefix.empty()) continue;  // it gets its own heading
+    const std::string condition =
+        doc.condition.empty() ? "" : fmt::format(" *({})*", doc.condition);
+    text += fmt::format("| `{}{}`{} | {} | {} | {} |\n", prefix, doc.name, condition, doc.allowed,
+                        doc.default_text, doc.doc);
+    // A section inside an inline table, such as `fabric.graph`, reuses another section's keys.
+    if (!doc.section) add_rows(doc.inner, prefix + doc.name + ".", text);
+  }
+}
+
+void add_table(const std::vector<KeyDoc>& docs, std::string& text) {
+  text += "| key | value | default | meaning |\n|---|---|---|---|\n";
+  add_rows(docs, "", text);
+}
+
+void add_sections(const std::vector<KeyDoc>& docs, const std::string& prefix, std::string& text) {
+  for (const KeyDoc& doc : docs) {
+    if (!doc.section) continue;
+    const std::string condition = doc.condition.empty() ? "" : fmt::format(" ({})", doc.condition);
+    const std::string required = doc.default_text == "required" ? " Required." : "";
+    const std::string name = fmt::format("[{}{}]", prefix, doc.name);
+    const std::string header = doc.repeated ? fmt::format("[{}]", name) : name;
+    text +=
+        fmt::format("\n### `{}`{}\n\n{}.{}\n\n", header, condition, capitalized(doc.doc), required);
+    add_table(doc.inner, text);
+    add_sections(doc.inner, prefix + doc.name + ".", text);
+  }
+}
+
+// Returns the generated part of docs/scenario.md, which follows the introduction.
+std::string scenario_reference() {
+  std::string text = "## Keys of a scenario\n\n### Top level\n\n";
+  const std::vector<KeyDoc> docs = scenario_format().inner;
+  add_table(docs, text);
+  add_sections(docs, "", text);
+  text += "\n## Keys of a device profile\n\n";
+  add_table(table(sim::Device::keys()).inner, text);
+  text += "\n## Keys of a link profile\n\n";
+  add_table(table(sim::LinkProfile::keys()).inner, text);
+  return text;
+}
 
 BOOST_AUTO_TEST_CASE(the_page_ends_with_the_reference_made_from_the_schema) {
   std::ifstream stream(CONSIM_SOURCE_DIR "/docs/scenario.md");
