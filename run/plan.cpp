@@ -113,19 +113,11 @@ void join_equal_pilots(Runs& runs) {
 RunStatus status_of(const results::ResultSummary& summary) {
   // A killed run's file wasn't closed. Resuming the run closes it.
   if (summary.killed()) return RunStatus::kInterrupted;
-  switch (summary.status) {
-    case results::Status::kRunning:
-      return summary.writer_alive ? RunStatus::kRunning : RunStatus::kInterrupted;
-    case results::Status::kComplete:
-      return RunStatus::kComplete;
-    case results::Status::kInterrupted:
-      return RunStatus::kInterrupted;
-    case results::Status::kDiverged:
-      return RunStatus::kDiverged;
-    case results::Status::kFailed:
-      return RunStatus::kFailed;
-  }
-  return RunStatus::kFailed;
+  if (summary.status == results::Status::kRunning && summary.writer_alive)
+    return RunStatus::kRunning;
+  if (summary.is_complete()) return RunStatus::kComplete;
+  if (summary.status == results::Status::kDiverged) return RunStatus::kDiverged;
+  return summary.status == results::Status::kFailed ? RunStatus::kFailed : RunStatus::kInterrupted;
 }
 
 // Returns whether the run has reached its pause point, from which a later batch may continue it. A

@@ -36,16 +36,6 @@ double fraction_done(const RunProgress& progress) {
   return static_cast<double>(progress.step) / static_cast<double>(progress.steps);
 }
 
-double fraction_inherited(const RunProgress& progress) {
-  return fraction_done({.step = progress.inherited, .steps = progress.steps});
-}
-
-std::string to_line(const RunProgress& progress) {
-  return fmt::format("{} {} {} {:.6g} {:.6g} {:.6g}\n", progress.step, progress.steps,
-                     progress.inherited, progress.branched_seconds, progress.distance,
-                     progress.accuracy);
-}
-
 std::optional<RunProgress> parse_progress(const std::string& line) {
   RunProgress progress;
   std::istringstream words(line);
@@ -88,7 +78,9 @@ void ProgressLines::report_to_parent() {
   const auto now = std::chrono::steady_clock::now();
   if (now - last_ < kBetweenLines && progress_.step < progress_.steps) return;
   last_ = now;
-  const std::string line = to_line(progress_);
+  const std::string line = fmt::format(
+      "{} {} {} {:.6g} {:.6g} {:.6g}\n", progress_.step, progress_.steps, progress_.inherited,
+      progress_.branched_seconds, progress_.distance, progress_.accuracy);
   [[maybe_unused]] const ssize_t ignored = write(STDOUT_FILENO, line.data(), line.size());
 }
 

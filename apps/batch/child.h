@@ -41,10 +41,7 @@ struct RunProgress {
 
 /// Returns the progress in [0, 1]; 0 before the first line.
 double fraction_done(const RunProgress& progress);
-/// Returns the fraction of the run's steps that was restored from a checkpoint.
-double fraction_inherited(const RunProgress& progress);
 
-std::string to_line(const RunProgress& progress);
 std::optional<RunProgress> parse_progress(const std::string& line);
 
 /// Arranges for this process to receive `signal` when `parent` exits, or now if it already has.

@@ -239,15 +239,11 @@ class Processes {
   }
 
   void collect() {
-    for (auto one = running_.begin(); one != running_.end();) {
-      if (const std::optional<int> status = one->child->ended()) {
-        take_end(*one, *status);
-        has_changed_ = true;
-        one = running_.erase(one);
-      } else {
-        ++one;
-      }
-    }
+    std::erase_if(running_, [this](const Running& one) {
+      const std::optional<int> status = one.child->ended();
+      if (status) take_end(one, *status);
+      return status.has_value();
+    });
   }
 
   void take_end(const Running& one, int status) {
@@ -255,6 +251,7 @@ class Processes {
     RunTimes& times = times_[one.run];
     times.wall_seconds = one.child->seconds();
     done_ += work_of(parts_[one.run], one.child->progress()).total();
+    has_changed_ = true;
     gpus_.release(one.run);
     schedule_.end(one.run, ending_of_child(status, *one.child, signal_ != 0));
     const bool is_shared = run.begins_at && runs_[run.begins_at->run].belongs_to != run.belongs_to;

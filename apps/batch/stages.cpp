@@ -36,7 +36,7 @@ int execute_stage(const Stage& stage, const JobOptions& work, NotePrinter& notes
   how.is_quiet = stage.is_quiet;
   const BatchReport report = run_jobs(plan.batch, work, folder, std::move(how));
   notes.end_batch();
-  for (const std::string& note : final_notes(plan, "--retry-failed")) show_note(stage, note, notes);
+  for (const std::string& note : final_notes(plan)) show_note(stage, note, notes);
   return exit_code(reports(plan.batch), report);
 }
 

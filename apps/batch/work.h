@@ -27,7 +27,8 @@ struct Work {
 inline Work work_of(const run::TrainedPart& part, const RunProgress& progress) {
   if (progress.step == 0) return {.left = part.length()};
   const double reached = fraction_done(progress);
-  return {part.end * (reached - fraction_inherited(progress)), part.end * (1 - reached)};
+  const double restored = fraction_done({.step = progress.inherited, .steps = progress.steps});
+  return {part.end * (reached - restored), part.end * (1 - reached)};
 }
 
 }  // namespace consim::apps

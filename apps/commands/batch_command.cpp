@@ -204,7 +204,7 @@ int run(const BatchCommandOptions& options) {
   if (own_rank().number > 0 && report.signal == 0) return kDone;
   if (own_rank().number == 0) {
     print_end(plan, last, report, options.json);
-    print_notes(final_notes(plan, "--retry-failed"));
+    print_notes(final_notes(plan));
   }
   if (report.signal != 0) print_note("consim: to continue, run the same command again");
   return exit_code(last, report);

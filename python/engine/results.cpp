@@ -1,5 +1,6 @@
 #include "python/engine/results.h"
 
+#include <nanobind/stl/filesystem.h>
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
@@ -43,19 +44,6 @@ std::string mode_of_column(const std::string& column) {
   const results::Measure measure = analysis::measure_of({.column = column});
   if (measure.units != "1" || measure.better == results::Better::kNeither) return "";
   return measure.better == results::Better::kMore ? "max" : "min";
-}
-
-// Returns a warning if the results have different numerics. Skips unreadable and open files.
-std::string mixed_numerics(const std::vector<std::string>& paths) {
-  std::vector<results::ResultSummary> summaries;
-  base::AllProblems ignored;
-  for (const std::string& path : paths)
-    ignored.of([&] {
-      if (!results::writer_lives(path)) summaries.push_back(results::read_summary(path));
-    });
-  std::vector<const results::ResultSummary*> all;
-  for (const results::ResultSummary& one : summaries) all.push_back(&one);
-  return run::mixed_numerics(all);
 }
 
 using Runs = std::vector<run::ComparedRun>;
@@ -244,7 +232,7 @@ void bind_results(nb::module_& module) {
       "path"_a);
   module.def("find_metric", &results::find_metric, "metrics"_a, "name"_a);
   module.def("explain", &explain, "path"_a, "what_if"_a);
-  module.def("mixed_numerics", &mixed_numerics, "paths"_a);
+  module.def("mixed_numerics", &run::mixed_numerics_in, "paths"_a);
   module.def(
       "clients_in",
       [](const std::string& scenario) {

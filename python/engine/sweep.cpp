@@ -114,9 +114,7 @@ class Sweep {
                results::Samples::kLocalTest;
   }
   const std::vector<base::Note>& notes() const { return notes_; }
-  std::vector<std::string> final_notes() const {
-    return run::final_notes(plan_, "retry_failed=True");
-  }
+  std::vector<std::string> final_notes() const { return run::final_notes(plan_); }
 
   /// Prepares the folder and the schedule of the current stage.
   void begin_stage() {
@@ -205,9 +203,7 @@ class Sweep {
     }
     for (const auto& [code, some] : by_code)
       if (!parts_of_.is_none()) put_given(some);
-    run::Batch batch = run::unchecked_batch(std::move(points), existing);
-    require_fit(batch, "overwrite=True reruns them; or choose another output_dir");
-    return batch;
+    return run::plan_batch(std::move(points), existing);
   }
 
   // The points have the same custom code.

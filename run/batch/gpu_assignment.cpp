@@ -16,6 +16,7 @@
 #include "base/cores.h"
 #include "base/errors.h"
 #include "base/hash.h"
+#include "run/batch/shared_folder.h"
 
 namespace consim::run {
 namespace {
@@ -39,34 +40,21 @@ std::string gpu_lock_file() {
 }
 
 // Locks of open file descriptions conflict between threads too, unlike those of F_SETLK.
-struct flock lock_range(short type, off_t begin, off_t end) {
-  struct flock range{};
-  range.l_type = type;
-  range.l_whence = SEEK_SET;
-  range.l_start = begin;
-  range.l_len = end - begin;
-  return range;
-}
-
 // Returns false if another holder has the byte.
 bool lock_byte(int file, int command, off_t byte) {
-  struct flock range = lock_range(F_WRLCK, byte, byte + 1);
-  while (fcntl(file, command, &range) != 0) {
-    if (errno == EAGAIN || errno == EACCES) return false;
-    if (errno != EINTR) refuse_gpu_locks();
-  }
-  return true;
+  const base::Locking found = set_lock(file, command, byte_range(F_WRLCK, byte, 1));
+  if (found == base::Locking::kUnsupported) refuse_gpu_locks();
+  return found == base::Locking::kAcquired;
 }
 
 void unlock_bytes(int file, off_t begin, off_t end) {
-  struct flock range = lock_range(F_UNLCK, begin, end);
-  fcntl(file, F_OFD_SETLK, &range);
+  set_lock(file, F_OFD_SETLK, byte_range(F_UNLCK, begin, end - begin));
 }
 
 // Counts the bytes in [begin, end) that other holders have locked. The system reports any one lock.
 off_t locked_by_others(int file, off_t begin, off_t end) {
   if (begin >= end) return 0;
-  struct flock found = lock_range(F_WRLCK, begin, end);
+  struct flock found = byte_range(F_WRLCK, begin, end - begin);
   if (fcntl(file, F_OFD_GETLK, &found) != 0) refuse_gpu_locks();
   if (found.l_type == F_UNLCK) return 0;
   const off_t first = std::max(begin, found.l_start);

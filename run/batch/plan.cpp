@@ -28,7 +28,9 @@ namespace {
 
 // Rejects existing results of other scenarios. Reports one problem per key and pair of values,
 // however many results have it, or a single problem for a key with many pairs.
-void reject_foreign_results(const std::vector<PlannedRun>& runs, const std::string& remedy) {
+void reject_foreign_results(const std::vector<PlannedRun>& runs) {
+  constexpr base::OptionName kRemedy{"move the results away, or choose another --output-dir",
+                                     "overwrite=True reruns them; or choose another output_dir"};
   constexpr std::size_t kMaxPairs = 3;
   std::map<std::string, std::map<scenarios::Difference, std::vector<const PlannedRun*>>> by_key;
   for (const PlannedRun& run : runs)
@@ -50,7 +52,7 @@ void reject_foreign_results(const std::vector<PlannedRun>& runs, const std::stri
                           .key = key,
                           .what = fmt::format("is {} in {}, but {} in the sweep", difference.first,
                                               where, difference.second),
-                          .allowed = remedy});
+                          .allowed = base::spelled(kRemedy)});
       if (several) break;
     }
   }
@@ -173,6 +175,21 @@ void keep_former_names(std::vector<scenarios::SweepPoint>& points) {
   }
 }
 
+void require_usable_files(const Batch& batch) {
+  scenarios::PointProblems problems("");
+  for (const PlannedRun& run : batch.runs) {
+    base::AllProblems missing;
+    if (run.will_run()) missing.of([&] { require_secrets(run.scenario); });
+    add_located(problems, batch.point_of(run), missing.all());
+    add_located(problems, batch.point_of(run), run.problems);
+  }
+  base::AllProblems all;
+  all.of([&] { reject_foreign_results(batch.runs); });
+  all.of([&] { reject_outdated_results(batch.runs); });
+  all.of([&] { problems.throw_if_any(batch.points.size()); });
+  all.throw_if_any();
+}
+
 }  // namespace
 
 std::ptrdiff_t Batch::to_run() const {
@@ -194,7 +211,7 @@ std::vector<double> saved_fractions(const Batch& batch) {
   return saved;
 }
 
-Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing) {
+Batch plan_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing) {
   keep_former_names(points);
   if (existing.keep_outdated) keep_former_defaults(points);
   std::vector<WantedRun> wanted;
@@ -202,29 +219,8 @@ Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing&
     wanted.push_back({point.scenario, *point.scenario.output.path, point.until, point.code});
   Batch batch{std::move(points), plan(std::move(wanted), existing), {}};
   batch.times.resize(batch.runs.size());
+  require_usable_files(batch);
   return batch;
-}
-
-Batch plan_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing) {
-  Batch batch = unchecked_batch(std::move(points), existing);
-  require_fit(batch,
-              "move the results away, or choose another " + base::spelled(base::kOutputDirOption));
-  return batch;
-}
-
-void require_fit(const Batch& batch, const std::string& remedy) {
-  scenarios::PointProblems problems("");
-  for (const PlannedRun& run : batch.runs) {
-    base::AllProblems missing;
-    if (run.will_run()) missing.of([&] { require_secrets(run.scenario); });
-    add_located(problems, batch.point_of(run), missing.all());
-    add_located(problems, batch.point_of(run), run.problems);
-  }
-  base::AllProblems all;
-  all.of([&] { reject_foreign_results(batch.runs, remedy); });
-  all.of([&] { reject_outdated_results(batch.runs); });
-  all.of([&] { problems.throw_if_any(batch.points.size()); });
-  all.throw_if_any();
 }
 
 std::vector<base::Note> notes_on_graphs(const Batch& batch) {

@@ -35,16 +35,10 @@ struct Batch {
   std::ptrdiff_t to_run() const;
 };
 
-/// Plans the points without checking PlannedRun::problems and RunState::differences.
-Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing);
-
 /// Plans the points. Throws one InputError that covers results of other scenarios (with the
 /// differing keys), outdated results, files that aren't results, and incompatible references and
 /// pilots.
 Batch plan_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing);
-
-/// Runs the checks of plan_batch(). `remedy` says what to do about results of other scenarios.
-void require_fit(const Batch& batch, const std::string& remedy);
 
 /// Returns, for each point, the fraction of its steps and those of its pilots that it doesn't have
 /// to train because other points do. Assumes that no run has started.

@@ -34,27 +34,9 @@ std::string another_folder() { return "choose another " + base::spelled(base::kO
 
 fs::path lock_of(const fs::path& folder) { return folder / "batch.lock"; }
 
-struct flock byte_range(short type, off_t begin, off_t length) {
-  struct flock range = {};
-  range.l_type = type;
-  range.l_whence = SEEK_SET;
-  range.l_start = begin;
-  range.l_len = length;  // 0: to the end of the file
-  return range;
-}
-
 [[noreturn]] void refuse_lock(const fs::path& path) {
   base::refuse_file(path.string(), fmt::format("cannot lock it: {}", std::strerror(errno)),
                     another_folder() + " on a file system with locks");
-}
-
-// With F_OFD_SETLKW it waits while the range is busy.
-base::Locking set_lock(int descriptor, int command, struct flock range) {
-  while (fcntl(descriptor, command, &range) != 0) {
-    if (errno == EAGAIN || errno == EACCES) return base::Locking::kBusy;
-    if (errno != EINTR) return base::Locking::kUnsupported;
-  }
-  return base::Locking::kAcquired;
 }
 
 // Safe to repeat: a descriptor can reacquire its own lock.
@@ -97,6 +79,18 @@ off_t byte_of(const fs::path& result, const fs::path& folder) {
 
 }  // namespace
 
+struct flock byte_range(short type, off_t begin, off_t length) {
+  return {.l_type = type, .l_whence = SEEK_SET, .l_start = begin, .l_len = length, .l_pid = 0};
+}
+
+base::Locking set_lock(int descriptor, int command, struct flock range) {
+  while (fcntl(descriptor, command, &range) != 0) {
+    if (errno == EAGAIN || errno == EACCES) return base::Locking::kBusy;
+    if (errno != EINTR) return base::Locking::kUnsupported;
+  }
+  return base::Locking::kAcquired;
+}
+
 CreatedFolder::CreatedFolder(const fs::path& folder) {
   std::error_code error;
   if (fs::exists(folder, error) && !fs::is_directory(folder, error))
@@ -119,12 +113,6 @@ CreatedFolder::~CreatedFolder() {
 
 Claim::Claim(Claim&& other) noexcept
     : descriptor_(std::exchange(other.descriptor_, -1)), byte_(other.byte_) {}
-
-Claim& Claim::operator=(Claim&& other) noexcept {
-  std::swap(descriptor_, other.descriptor_);
-  std::swap(byte_, other.byte_);
-  return *this;
-}
 
 Claim::~Claim() {
   if (descriptor_ < 0) return;

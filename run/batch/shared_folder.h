@@ -12,6 +12,7 @@
 // when its process dies. On a file system without locks, every claim succeeds.
 #pragma once
 
+#include <fcntl.h>
 #include <sys/types.h>
 
 #include <cstdint>
@@ -21,7 +22,14 @@
 #include <string_view>
 #include <vector>
 
+#include "base/locks.h"
+
 namespace consim::run {
+
+/// Describes a lock on a range of bytes. A length of 0 reaches to the end of the file.
+struct flock byte_range(short type, off_t begin, off_t length);
+/// Sets or releases such a lock. With F_OFD_SETLKW it waits while the range is busy.
+base::Locking set_lock(int descriptor, int command, struct flock range);
 
 /// Creates a folder and any missing parents. The destructor removes those that are still empty, so
 /// a rejected batch leaves nothing behind.
@@ -54,7 +62,6 @@ class Claim {
   /// Owns the lock on `byte`, but not the descriptor.
   Claim(int descriptor, off_t byte) : descriptor_(descriptor), byte_(byte) {}
   Claim(Claim&& other) noexcept;
-  Claim& operator=(Claim&& other) noexcept;
   ~Claim();
 
   int descriptor() const { return descriptor_; }

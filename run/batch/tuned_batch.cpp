@@ -8,12 +8,12 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "base/option_names.h"
 #include "run/batch/halving.h"
 #include "run/inputs/scenario_source.h"
 #include "run/resume/numerics.h"
 #include "scenarios/loading/control_references.h"
 #include "scenarios/loading/load.h"
-#include "sim/results/reader.h"
 
 namespace consim::run {
 namespace {
@@ -102,14 +102,14 @@ void choose_early(TunedBatch& plan) {
   plan.request.check(plan.batch);  // its notes are reported once the values are chosen
 }
 
-std::string note_on_open_choice(const Batch& tried, const std::string& retry_option) {
+std::string note_on_open_choice(const Batch& tried) {
   const auto has_failed = [](const PointReport& trial) {
     return trial.state.status == RunStatus::kFailed || trial.state.status == RunStatus::kBlocked;
   };
   if (std::ranges::none_of(reports(tried), has_failed))
     return "some trial runs are incomplete, so no values are chosen yet";
   return fmt::format("some trial runs have failed, so no values are chosen yet; {} runs them again",
-                     retry_option);
+                     base::spelled({"--retry-failed", "retry_failed=True"}));
 }
 
 void note_grid_edges(const Tuned& tuned, std::vector<std::string>& notes) {
@@ -123,14 +123,10 @@ void note_grid_edges(const Tuned& tuned, std::vector<std::string>& notes) {
 
 // Results of another numerics version are kept, and its unfinished runs are resumed.
 std::string note_on_kept_numerics(const Batch& batch) {
-  std::vector<results::ResultSummary> summaries;
-  base::AllProblems ignored;  // a file may have been modified after its run ended
+  std::vector<fs::path> complete;
   for (const PlannedRun& run : batch.runs)
-    if (!run.is_pilot() && run.state.status == RunStatus::kComplete)
-      ignored.of([&] { summaries.push_back(results::read_summary(run.output)); });
-  std::vector<const results::ResultSummary*> all;
-  for (const results::ResultSummary& one : summaries) all.push_back(&one);
-  return mixed_numerics(all);
+    if (!run.is_pilot() && run.state.status == RunStatus::kComplete) complete.push_back(run.output);
+  return mixed_numerics_in(complete);
 }
 
 }  // namespace
@@ -171,19 +167,15 @@ TunedBatch plan_tuned(std::vector<scenarios::SweepPoint> points, BatchRequest re
   return plan;
 }
 
-void reload_trials(TunedBatch& plan) {
-  plan.tried = plan.request.plan(plan.trials.points, without_retries(plan.request.existing));
-}
-
 bool advance(TunedBatch& plan) {
   if (!can_choose(plan.tried)) return false;
   if (!has_next_stage(plan, without_retries(plan.request.existing))) choose_values(plan);
   return true;
 }
 
-std::vector<std::string> final_notes(const TunedBatch& plan, const std::string& retry_option) {
+std::vector<std::string> final_notes(const TunedBatch& plan) {
   std::vector<std::string> notes;
-  if (plan.is_tuning()) notes.push_back(note_on_open_choice(plan.tried, retry_option));
+  if (plan.is_tuning()) notes.push_back(note_on_open_choice(plan.tried));
   for (const Tuned& one : plan.tuned) note_grid_edges(one, notes);
   notes.push_back(note_on_kept_numerics(plan.is_tuning() ? plan.tried : plan.batch));
   std::erase(notes, "");

@@ -57,16 +57,12 @@ std::vector<scenarios::SweepPoint> load_points(const scenarios::SweepRequest& sw
 /// Plans the trials and the points. `points` is load_sweep(request.sweep).
 TunedBatch plan_tuned(std::vector<scenarios::SweepPoint> points, BatchRequest request);
 
-/// Reads the states of the trials from their files, for callers that don't track them.
-void reload_trials(TunedBatch& plan);
-
 /// After a stage of trials: plans the next stage, or chooses the values and plans the points.
 /// Returns false if a trial has failed or was interrupted. Requires is_tuning().
 bool advance(TunedBatch& plan);
 
 /// Returns the notes on a sweep that has ended: that no values are chosen, that a chosen value is
-/// at the edge of its grid, and that results have different numerics versions. `retry_option` is
-/// the caller's spelling of Existing::retry_failed.
-std::vector<std::string> final_notes(const TunedBatch& plan, const std::string& retry_option);
+/// at the edge of its grid, and that results have different numerics versions.
+std::vector<std::string> final_notes(const TunedBatch& plan);
 
 }  // namespace consim::run

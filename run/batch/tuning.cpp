@@ -27,12 +27,6 @@ constexpr const char* kFile = "tuning.json";
 constexpr std::size_t kMaxTuningBytes = std::size_t{1} << 26;
 constexpr std::int64_t kTuningVersion = 2;  // version of an entry; version 1 had no "version"
 
-std::optional<double> as_number(const description::Value& value) {
-  if (const auto* whole = value.get<std::int64_t>()) return static_cast<double>(*whole);
-  const auto* real = value.get<double>();
-  return real != nullptr ? std::optional(*real) : std::nullopt;
-}
-
 // Selects the best of the candidates that were trained to the end.
 void choose(Tuned& tuned, bool highest) {
   const auto counts = [](const Tuned::Tried& one) {
@@ -114,8 +108,7 @@ Json to_json(const std::vector<Tuned>& tuned) {
     const bool has_stages =
         std::ranges::any_of(one.tried, [](const Tuned::Tried& value) { return value.done < 1; });
     for (const Tuned::Tried& value : one.tried) {
-      const Json mean = std::isfinite(value.mean) ? Json(value.mean) : Json(nullptr);
-      tried.push_back({{"values", text_of(value.values)}, {"mean", mean}});
+      tried.push_back({{"values", text_of(value.values)}, {"mean", value.mean}});  // NaN is null
       if (has_stages) tried.back()["done"] = value.done;
     }
     object["tried"] = tried;

@@ -9,8 +9,10 @@
 #include <map>
 #include <set>
 
+#include "base/errors.h"
 #include "base/joined.h"
 #include "run/resume/numerics_text.h"
+#include "sim/results/file_access.h"
 
 // Present only if BLAS is OpenBLAS.
 extern "C" __attribute__((weak)) char* openblas_get_corename(void);
@@ -145,6 +147,18 @@ std::string mixed_numerics(const std::vector<const results::ResultSummary*>& res
                                 members.front()->path.string()));
   return fmt::format("these results come from different numerics versions: {}; {}",
                      base::joined(names, "; "), kListOfChanges);
+}
+
+std::string mixed_numerics_in(const std::vector<std::filesystem::path>& files) {
+  std::vector<results::ResultSummary> summaries;
+  base::AllProblems ignored;
+  for (const std::filesystem::path& file : files)
+    ignored.of([&] {
+      if (!results::writer_lives(file)) summaries.push_back(results::read_summary(file));
+    });
+  std::vector<const results::ResultSummary*> all;
+  for (const results::ResultSummary& one : summaries) all.push_back(&one);
+  return mixed_numerics(all);
 }
 
 }  // namespace consim::run

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,5 +46,7 @@ inline bool pays_for_ddp_start(const results::RootAttributes& attributes) {
 /// Returns a warning that names results from different numerics versions and points to the list of
 /// changes, or an empty string if all results are comparable.
 std::string mixed_numerics(const std::vector<const results::ResultSummary*>& results);
+/// Returns that warning for result files. Skips those that are missing, unreadable or open.
+std::string mixed_numerics_in(const std::vector<std::filesystem::path>& files);
 
 }  // namespace consim::run

@@ -251,17 +251,6 @@ std::string samples_of(const analysis::Quantity& metric, const StudyDesign& desi
   return workload->validation_samples > 0 ? "validation" : "test";
 }
 
-void note_mixed_numerics(Paths paths, std::vector<std::string>& notes) {
-  std::vector<results::ResultSummary> summaries;
-  std::vector<const results::ResultSummary*> all;
-  for (const fs::path& path : paths)
-    if (fs::exists(path)) summaries.push_back(results::read_summary(path));
-  for (const results::ResultSummary& one : summaries) all.push_back(&one);
-  if (!mixed_numerics(all).empty())
-    notes.emplace_back(
-        "The runs come from builds that compute differently; consim table lists them.");
-}
-
 }  // namespace
 
 std::string to_string(ArmStatus status) {
@@ -323,7 +312,9 @@ StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>&
     answer.schedule = fastest_schedule(answer, design).schedule;
     answer.other_collectives = other_collectives(answer, design, reader.clock);
   }
-  note_mixed_numerics(results, answer.notes);
+  if (!mixed_numerics_in(results).empty())
+    answer.notes.emplace_back(
+        "The runs come from builds that compute differently; consim table lists them.");
   reader.clock.add_notes(answer.notes);
   return answer;
 }

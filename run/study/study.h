@@ -55,7 +55,6 @@ class Study {
   bool advance();
 
   /// The following require that advance() has returned false.
-  const StudyAnswer& answer() const { return *answer_; }
   std::string json() const;
   /// Returns the sentences, the table and the caveats, for a terminal.
   std::string text() const;
