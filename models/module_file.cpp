@@ -95,10 +95,6 @@ const TorchModule& module() {
 
 }  // namespace
 
-std::unique_ptr<sim::Learner> make_network_learner(const NetworkLearnerConfig& config) {
-  return make_network_learner(config, load(config));
-}
-
 std::unique_ptr<sim::Learner> make_network_learner(const NetworkLearnerConfig& config,
                                                    Dataset data) {
   return module().make_network_learner(config, std::move(data));

@@ -55,13 +55,12 @@ const Table& open_module(const ModuleFile& file) {
 // The LibTorch models are in libconsim_models_torch.so, which is found as described above, or at
 // the path in $CONSIM_TORCH_MODULE.
 //
-//   auto learner = make_network_learner({.nodes = 16, .network = Resnet{.depth = 8, .width = 8}});
+//   const NetworkLearnerConfig config{.nodes = 16, .network = Resnet{.depth = 8, .width = 8}};
+//   auto learner = make_network_learner(config, load(config));
 //
 // Errors: InputError if the module is missing or can't be loaded, or if the data or the
 // configuration are invalid.
 
-/// Creates a learner for the dataset that the configuration names.
-std::unique_ptr<sim::Learner> make_network_learner(const NetworkLearnerConfig& config);
 /// Creates a learner that trains on `data` and ignores config.dataset.
 std::unique_ptr<sim::Learner> make_network_learner(const NetworkLearnerConfig& config,
                                                    Dataset data);

@@ -10,8 +10,6 @@ void use_one_thread();
 
 /// Returns the number of OpenBLAS threads, or 1 if another BLAS is linked.
 int blas_threads();
-/// Returns the number of LibTorch intra-op threads for the calling thread.
-int operator_threads();
 
 /// Makes glibc keep freed memory instead of returning it to the system, for the whole process. Has
 /// no effect with other C libraries. Every training step allocates and frees the same few

@@ -63,8 +63,6 @@ inline bool overlaps(const Exchange& what, VariableSet early) {
 
 class Gossip final : public Algorithm {
  public:
-  using Newcomer = sim::Newcomer;
-
   struct Config {
     StepRange steps;
     Agreement agreement = {};

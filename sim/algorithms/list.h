@@ -80,8 +80,6 @@ bool has_fixed_exchanges(const RuleConfig& config);
 bool has_rounds(const RuleConfig& config);
 /// Returns the first of the fragments that gossip splits the model into, or the whole model.
 Slice first_fragment(const RuleConfig& config);
-/// Returns the number of those fragments.
-inline std::uint16_t pieces_of(const RuleConfig& config) { return first_fragment(config).count; }
 /// Returns the last gossip exchange of a step, which consensus control acts on; nothing if there is
 /// none.
 std::optional<Exchange> last_gossip(const RuleConfig& config);

@@ -93,9 +93,6 @@ class CriticalPath {
       return put(message, here());
     sends_with_care(message, before);
   }
-  void sends(const Event& message, base::Duration offline, base::Duration dispatch = {}) {
-    sends(message, {offline, dispatch});
-  }
   /// Reports that the message being handled arrives later, for this cause.
   void delays(const Event& message, Cause cause, base::Duration duration) {
     put(message, extend(here(), on_route(message, cause, duration)));

@@ -29,13 +29,6 @@ void scatter(std::span<const std::byte> values, std::span<const ColumnRange> ran
   }
 }
 
-void round_into(const std::vector<double>& values, Row row) {
-  with_type(row.scalar(), [&]<class T>(T) {
-    std::ranges::transform(values, row.as<T>().begin(),
-                           [](double value) { return static_cast<T>(value); });
-  });
-}
-
 }  // namespace
 
 // The mask lives among the store's fragments, of which a backend keeps views. None has a count of

@@ -87,22 +87,15 @@ Sharpness sharpness(const HessianProduct& multiply, std::int64_t dimension) {
 
 namespace {
 
-void narrow(Scalar scalar, const std::vector<double>& values, std::byte* out) {
-  with_type(scalar, [&]<class T>(T) {
-    std::ranges::transform(values, reinterpret_cast<T*>(out),
-                           [](double value) { return static_cast<T>(value); });
-  });
-}
-
 std::vector<std::byte> narrow(Scalar scalar, const std::vector<double>& values) {
   std::vector<std::byte> bytes(values.size() * size_of(scalar));
-  narrow(scalar, values, bytes.data());
+  round_into(values, {scalar, bytes.data(), std::ssize(values)});
   return bytes;
 }
 
-void add_row(Scalar scalar, const std::byte* row, std::vector<double>& sum) {
-  with_type(scalar, [&]<class T>(T) {
-    const T* values = reinterpret_cast<const T*>(row);
+void add_row(ConstRow row, std::vector<double>& sum) {
+  with_type(row.scalar(), [&]<class T>(T) {
+    const std::span<const T> values = row.as<T>();
     for (std::size_t c = 0; c < sum.size(); ++c) sum[c] += static_cast<double>(values[c]);
   });
 }
@@ -190,8 +183,7 @@ std::optional<std::vector<double>> recomputed_buffers(TensorWork& work, TensorWo
     tasks.push_back(work.submit(Statistics{&state, part}, {}));
   work.wait_for(lock, tasks);
   std::vector<double> sum(static_cast<std::size_t>(work.store.buffer_size));
-  for (const std::vector<std::byte>& one : state.statistics)
-    add_row(work.store.scalar, one.data(), sum);
+  for (std::vector<std::byte>& one : state.statistics) add_row(work.store.buffers_in(one), sum);
   for (double& value : sum) value /= static_cast<double>(parts);
   return sum;
 }
@@ -213,15 +205,11 @@ std::vector<double> mean_over_sample(TensorWork& work, TensorWork::Lock& lock,
     work.wait_for(lock, tasks);
     for (std::size_t slot = 0; slot < count; ++slot) {
       samples += state.gradient_samples[slot];
-      add_row(work.store.scalar, state.gradient(slot), sum);
+      add_row(state.gradients[slot], sum);
     }
   }
   for (double& value : sum) value /= static_cast<double>(samples);
   return sum;
-}
-
-double l2_norm(const std::vector<double>& values) {
-  return std::sqrt(std::inner_product(values.begin(), values.end(), values.begin(), 0.0));
 }
 
 void add_sharpness(TensorWork& work, TensorWork::Lock& lock, EvaluationState& state,
@@ -245,10 +233,12 @@ std::deque<TemporaryRow> allocate(TensorWork& work, EvaluationState& state, RowM
       work.learner.gradient_parts(), store.saves_memory ? work.threads() : 16));
   state.gradient_samples.resize(at_once);
   std::deque<TemporaryRow> rows;
-  while (rows.size() <= at_once) {
-    rows.emplace_back(store.saves_memory ? store.pool.temporary() : TemporaryRow(extra));
-    state.pooled.push_back(rows.back().data());
-  }
+  const auto take = [&] {
+    return store.row(
+        rows.emplace_back(store.saves_memory ? store.pool.temporary() : TemporaryRow(extra)));
+  };
+  state.parameters = take();
+  while (state.gradients.size() < at_once) state.gradients.push_back(take());
   return rows;
 }
 
@@ -271,11 +261,10 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
                                    const AveragedModel& model, std::vector<double>& buffers) {
   CONSIM_ASSERT(std::ssize(buffers) == work.store.buffer_size, buffers.size(),
                 work.store.buffer_size);
-  EvaluationState state{.parameters = {}, .buffers = narrow(work.store.scalar, buffers)};
-  state.choice = model.choice;
+  EvaluationState state{.buffers = narrow(work.store.scalar, buffers), .choice = model.choice};
   RowMemory extra(work.store.pool.row_bytes());
   const std::deque<TemporaryRow> rows = allocate(work, state, extra);
-  narrow(work.store.scalar, model.parameters, state.model());
+  round_into(model.parameters, state.parameters);
   auto recomputed = recomputed_buffers(work, lock, state);
   if (recomputed) state.buffers = narrow(work.store.scalar, *recomputed);
   score_splits(work, lock, state);
@@ -295,7 +284,8 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
   const double log_loss = test.log_loss / static_cast<double>(test.score.samples);
   result.test_perplexity = std::exp(work.learner.predicts_text() ? result.test_loss : log_loss);
   if (work.learner.gradient_parts() > 0) {
-    result.mean_model_gradient_norm = l2_norm(mean_over_sample(work, lock, state));
+    result.mean_model_gradient_norm =
+        std::sqrt(squared_norm<double>(mean_over_sample(work, lock, state)));
     if (model.measure_sharpness) add_sharpness(work, lock, state, result);
     if (work.is_stopped()) return std::nullopt;
   }
@@ -307,15 +297,14 @@ void Evaluate::run(Store& store, Workspace& workspace) const {
   workspace.worker->choose_model(evaluation->choice);
   for (std::int64_t p = part; p < part + count && !workspace.is_stopped(); ++p)
     evaluation->scores(split)[static_cast<std::size_t>(p)] = workspace.worker->evaluate_weighted(
-        split, p, Row(store.scalar, evaluation->model(), store.dimension),
-        store.buffers_in(evaluation->buffers));
+        split, p, evaluation->parameters, store.buffers_in(evaluation->buffers));
 }
 
 void Statistics::run(Store& store, Workspace& workspace) const {
   if (workspace.is_stopped()) return;
   workspace.worker->choose_model(evaluation->choice);
   workspace.worker->statistics(
-      part, Row(store.scalar, evaluation->model(), store.dimension),
+      part, evaluation->parameters,
       store.buffers_in(evaluation->statistics[static_cast<std::size_t>(part)]));
 }
 
@@ -323,10 +312,10 @@ void SampleGradient::run(Store& store, Workspace& workspace) const {
   if (workspace.is_stopped()) return;
   workspace.worker->choose_model(evaluation->choice);
   LearnerWorker& worker = *workspace.worker;
-  const Row x = Row(store.scalar, evaluation->model(), store.dimension);
+  const Row x = evaluation->parameters;
   const Row buffers = store.buffers_in(evaluation->buffers);
-  const Row out(store.scalar, evaluation->gradient(slot), store.dimension);
-  std::ranges::copy(evaluation->direction, evaluation->gradient(slot));
+  const Row out = evaluation->gradients[slot];
+  std::ranges::copy(evaluation->direction, static_cast<std::byte*>(out.data()));
   evaluation->gradient_samples[slot] = evaluation->direction.empty()
                                            ? worker.sample_gradient(part, x, buffers, out)
                                            : worker.hessian_product(part, x, buffers, out);

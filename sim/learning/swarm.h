@@ -132,7 +132,6 @@ class Swarm {
   /// Returns the mean of the versions, given as one per participating node in node order. Each
   /// receiver must release the result once.
   VersionId average(std::span<const VersionId> versions, const Mean& mean);
-  VersionId average(std::span<const VersionId> versions) { return average(versions, Mean()); }
   /// Measures the honest nodes' x in this logical step. Takes one version per node and releases
   /// them. Blocks.
   Measurement measure_all(std::uint32_t step, std::span<const VersionId> versions);

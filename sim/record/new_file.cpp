@@ -272,11 +272,6 @@ void create_models(Hdf5Id file, const results::ModelRecord& models) {
   create_tensors(own_models.id(), models, models.nodes);
 }
 
-void write_model(Hdf5Id file, const results::ModelRecord& models, std::int64_t node,
-                 const std::vector<double>& numbers) {
-  write_model_parts(file, models, node, {numbers});
-}
-
 void write_model_parts(Hdf5Id file, const results::ModelRecord& models, std::int64_t node,
                        std::vector<std::span<const double>> parts) {
   write_tensors(open_group(file, node < 0 ? "model" : "node_models"), models, node,

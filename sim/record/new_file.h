@@ -65,9 +65,7 @@ std::int64_t space_to_close(const ResultHeader& header);
 void create_models(results::Hdf5Id file, const results::ModelRecord& models);
 
 /// Writes the concatenated tensors of a node's model, or of the averaged model if `node` is −1.
-void write_model(results::Hdf5Id file, const results::ModelRecord& models, std::int64_t node,
-                 const std::vector<double>& numbers);
-/// Takes the concatenation in parts, each of which holds whole tensors.
+/// Each of the `parts` holds whole tensors.
 void write_model_parts(results::Hdf5Id file, const results::ModelRecord& models, std::int64_t node,
                        std::vector<std::span<const double>> parts);
 /// Adds a tensor that training has changed only after its first steps, with the attribute `late`.

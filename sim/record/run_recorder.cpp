@@ -82,11 +82,6 @@ void RunRecorder::begin() {
   if (evaluation_due()) evaluate();
 }
 
-bool RunRecorder::is_last(const sim::StepEnd& end) const {
-  if (state_.steps_done == 0) return end.step == 0 && state_.evaluation_rows == 0;
-  return std::int64_t{end.step} + 1 == state_.steps_done && config_.plan.evaluated(end.step);
-}
-
 void RunRecorder::finish() {
   for (const sim::StepEnd& end : pending_)
     if (!state_.diverged && config_.plan.measured(end.step)) settle(end);

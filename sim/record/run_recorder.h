@@ -206,8 +206,6 @@ class RunRecorder final : public sim::Observer {
   void evaluate();
   void write(const sim::StepEnd& end, results::EvaluationRow row);
   void use(const sim::StepEnd& end, const results::EvaluationRow& scores);
-  /// Whether `end` is the end of the latest step; StepEnd{} is before the first step.
-  bool is_last(const sim::StepEnd& end) const;
   double epoch(std::int64_t steps) const;
   std::size_t phase_of(std::int64_t step) const;
 

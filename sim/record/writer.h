@@ -171,10 +171,7 @@ class ResultWriter {
 
   /// Stores the concatenated tensors of a node's model, or of the averaged model if `node` is −1.
   /// Requires header.models, whose space was reserved when the file was created.
-  bool store_model(std::int64_t node, const std::vector<double>& numbers) {
-    return store_model_parts(node, {numbers});
-  }
-  /// Takes the concatenation in parts, each of which holds whole tensors.
+  /// Each of the `parts` holds whole tensors.
   bool store_model_parts(std::int64_t node, const std::vector<std::span<const double>>& parts);
   /// Stores a row of header.client_models likewise. Call it before storing the averaged model.
   bool store_client_model(std::int64_t row, const std::vector<std::span<const double>>& parts);

@@ -21,11 +21,6 @@ inline constexpr std::int64_t kNotCounted = -1;
 /// The receiver of an event that isn't a message.
 inline constexpr std::int64_t kNoNode = -1;
 
-/// The maximum bytes of a value in a string column.
-inline constexpr std::size_t kTextWidth = 64;
-inline constexpr std::size_t kEventKindWidth = 16;
-inline constexpr std::size_t kValueNameWidth = 1000;
-
 /// Whether a column is in every file, only in runs with estimates, or (kAdded) in all files except
 /// those of earlier versions. Where a column is absent, rows hold NaN or kNotCounted.
 enum class Presence : std::uint8_t { kAlways, kWithEstimates, kAdded };
@@ -67,7 +62,6 @@ struct Column {
   std::variant<double Row::*, std::int64_t Row::*, std::string Row::*, std::vector<double> Row::*>
       member;
   Presence presence = Presence::kAlways;
-  std::size_t width = kTextWidth;  ///< maximum bytes of a string
 };
 
 /// The columns of a table, in order. One line here puts a member of the row into the result file,
@@ -191,8 +185,7 @@ struct StepValueRow {
 template <>
 inline constexpr auto kColumns<StepValueRow> = std::to_array<Column<StepValueRow>>({
     {"step", "1", "logical steps done, as in /steps", &StepValueRow::step},
-    {"name", "1", "key in the step's dict, or the logged name", &StepValueRow::name,
-     Presence::kAlways, kValueNameWidth},
+    {"name", "1", "key in the step's dict, or the logged name", &StepValueRow::name},
     {"value", "1", "mean of the values that nodes reported in the step", &StepValueRow::value},
 });
 
@@ -299,8 +292,7 @@ struct EvaluationValueRow {
 template <>
 inline constexpr auto kColumns<EvaluationValueRow> = std::to_array<Column<EvaluationValueRow>>({
     {"step", "1", "logical steps done, as in /evaluations", &EvaluationValueRow::step},
-    {"name", "1", "key in the callback's dict", &EvaluationValueRow::name, Presence::kAlways,
-     kValueNameWidth},
+    {"name", "1", "key in the callback's dict", &EvaluationValueRow::name},
     {"value", "1", "the callback's value", &EvaluationValueRow::value},
 });
 
@@ -473,8 +465,7 @@ inline constexpr auto kColumns<EventRow> = std::to_array<Column<EventRow>>({
     // A trace has no index of its own, so the start time is the dimension scale.
     {"start_ns", "ns", "simulated time at which the event began", &EventRow::start_ns},
     {"node", "1", "the active node; for a message, its sender", &EventRow::node},
-    {"kind", "1", "compute, message, collective, or away (an outage)", &EventRow::kind,
-     Presence::kAlways, kEventKindWidth},
+    {"kind", "1", "compute, message, collective, or away (an outage)", &EventRow::kind},
     {"end_ns", "ns", "simulated time at which the event ended", &EventRow::end_ns},
     {"bytes", "B", "bytes that the node sent", &EventRow::bytes},
     {"to", "1", "node that receives the message; -1 for other events", &EventRow::to},

@@ -68,7 +68,7 @@ BOOST_AUTO_TEST_CASE(the_module_is_found_in_the_build_tree_and_tells_its_version
 }
 
 BOOST_AUTO_TEST_CASE(a_learner_from_the_module_trains) {
-  const auto learner = make_network_learner(small_config());
+  const auto learner = make_network_learner(small_config(), load(small_config()));
   std::vector<float> x(static_cast<std::size_t>(learner->layout().dimension)), g(x.size());
   const auto row = [](std::vector<float>& values) {
     return sim::Row(sim::Scalar::kFloat, values.data(), static_cast<std::int64_t>(values.size()));
@@ -88,10 +88,10 @@ BOOST_AUTO_TEST_CASE(a_learner_from_the_module_trains) {
 BOOST_AUTO_TEST_CASE(errors_thrown_inside_are_caught_outside) {
   auto config = small_config();
   config.batch_size = 21;
-  BOOST_CHECK_EXCEPTION(make_network_learner(config), base::InputError, [](const auto& error) {
-    return error.problems().at(0).key == "batch_size";
-  });
-  const auto learner = make_network_learner(small_config());
+  BOOST_CHECK_EXCEPTION(
+      make_network_learner(config, load(config)), base::InputError,
+      [](const auto& error) { return error.problems().at(0).key == "batch_size"; });
+  const auto learner = make_network_learner(small_config(), load(small_config()));
   const auto worker = learner->make_worker();
   BOOST_CHECK_THROW(worker->evaluate(sim::Split::kTest, 99, {}, {}), base::LogicError);
 }

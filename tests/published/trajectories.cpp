@@ -133,8 +133,9 @@ void train(const fs::path& path) {
   engine.start();
   engine.run();
 
-  const auto drawn = sim::random_fragments(parts.machine.learner->layout(),
-                                           sim::pieces_of(scenario.algorithm.rule), scenario.seed);
+  const auto drawn =
+      sim::random_fragments(parts.machine.learner->layout(),
+                            sim::first_fragment(scenario.algorithm.rule).count, scenario.seed);
   std::ofstream fragments(fs::path(path).replace_extension("fragments"), std::ios::binary);
   write(fragments, std::vector<double>(drawn.begin(), drawn.end()));
   std::ofstream file(fs::path(path).replace_extension("run"), std::ios::binary);

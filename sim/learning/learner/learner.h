@@ -325,11 +325,17 @@ class LearnerWorker {
   /// number of samples in that part. Uses evaluation mode, without augmentation or weight decay.
   /// Requires part < Learner::gradient_parts().
   virtual std::int64_t sample_gradient(std::int64_t part, ConstRow parameters, ConstRow buffers,
-                                       Row gradient);
+                                       Row gradient) {
+    CONSIM_ASSERT(false, part, parameters.size(), buffers.size(), gradient.size());
+    return 0;
+  }
   /// Multiplies `vector` in place by the Hessian of that summed loss, and returns the number of
   /// samples.
   virtual std::int64_t hessian_product(std::int64_t part, ConstRow parameters, ConstRow buffers,
-                                       Row vector);
+                                       Row vector) {
+    CONSIM_ASSERT(false, part, parameters.size(), buffers.size(), vector.size());
+    return 0;
+  }
 };
 
 /// Identifies the external library that computes the gradients, if there is one.
@@ -426,15 +432,5 @@ class Learner {
   /// model whose steps have side effects needs this.
   virtual bool needs_calling_thread() const { return false; }
 };
-
-inline std::int64_t LearnerWorker::sample_gradient(std::int64_t part, ConstRow, ConstRow, Row) {
-  CONSIM_ASSERT(false, part);
-  return 0;
-}
-
-inline std::int64_t LearnerWorker::hessian_product(std::int64_t part, ConstRow, ConstRow, Row) {
-  CONSIM_ASSERT(false, part);
-  return 0;
-}
 
 }  // namespace consim::sim

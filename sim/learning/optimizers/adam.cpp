@@ -61,9 +61,6 @@ CONSIM_VECTOR_CLONES void update_rows(const Factors<double>& f, const StepRows<d
   update_any(f, rows);
 }
 
-const char* name_of(const Adam&) { return "adam"; }
-const char* name_of(const AdamW&) { return "adamw"; }
-
 }  // namespace
 
 template <bool decoupled>
@@ -86,7 +83,8 @@ description::Part<AdamWith<decoupled>> AdamWith<decoupled>::part() {
                     ? "decoupled weight decay λ; each step multiplies the parameters by 1 − ηλ, "
                       "for learning rate η"
                     : "weight decay λ (L2 penalty); adds λ times the parameters to the gradient"});
-  return {name_of(Settings()), decoupled ? "Adam with decoupled weight decay" : "Adam", keys};
+  return {decoupled ? "adamw" : "adam", decoupled ? "Adam with decoupled weight decay" : "Adam",
+          keys};
 }
 
 template <bool decoupled>

@@ -151,23 +151,17 @@ using Evaluation = results::EvaluationRow;
 
 /// The averaged model in the learner's dtype, and its scores on each part of the splits.
 struct EvaluationState {
-  std::vector<std::byte> parameters;
   std::vector<std::byte> buffers;
+  Row parameters = {};
   std::vector<std::vector<std::byte>> statistics = {};  ///< recomputed buffers, by part
   std::vector<WeightedScore> train = {};
   std::vector<WeightedScore> test = {};
   /// Gradients of several parts of the gradient sample.
-  std::vector<std::vector<std::byte>> gradients = {};
+  std::vector<Row> gradients = {};
   std::vector<std::byte> direction = {};  ///< if set, Hessian-vector products replace gradients
   std::vector<std::int64_t> gradient_samples = {};  ///< sample count for each of `gradients`
-  /// If not empty, these rows of the pool hold the parameters and then the gradients instead.
-  std::vector<std::byte*> pooled = {};
   ModelChoice choice = {};
 
-  std::byte* model() { return pooled.empty() ? parameters.data() : pooled.front(); }
-  std::byte* gradient(std::size_t slot) {
-    return pooled.empty() ? gradients[slot].data() : pooled[1 + slot];
-  }
   std::vector<WeightedScore>& scores(Split split) { return split == Split::kTrain ? train : test; }
 };
 

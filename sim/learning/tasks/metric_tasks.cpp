@@ -199,8 +199,6 @@ void Fold::run(Store& store, ColumnRange columns) const {
       fold_piece<T>(*this, store, piece, stage->mean.data() + piece.begin);
     });
   });
-  if (columns.begin == 0 && buffers_of >= 0)
-    add_to_mean(store.buffers(buffers_of), stage->buffers, k);
 }
 
 void Fold::finish(RowPool& pool) const {
@@ -209,11 +207,10 @@ void Fold::finish(RowPool& pool) const {
 }
 
 void Deviation::run(Store& store, ColumnRange columns) const {
-  const double* center = mean != nullptr ? mean : moments->after.mean.data();
   with_type(store.scalar, [&]<class T>(T) {
     for_each_piece(columns, [&](ColumnRange piece) {
       squares[piece.begin / kPiece] = squared_distance_to_mean<T>(
-          {store.block<T>(row, piece), piece.size()}, {center + piece.begin, piece.size()});
+          {store.block<T>(row, piece), piece.size()}, {mean + piece.begin, piece.size()});
     });
   });
 }

@@ -86,16 +86,6 @@ StepMeasurement measure(const StepMoments& moments) {
   return result;
 }
 
-StepMeasurement measure(const StepMoments& moments, const std::vector<double>& previous_mean) {
-  StepMeasurement result = measure(moments);
-  std::vector<double> update = moments.after.mean;
-  for (std::size_t i = 0; i < update.size(); ++i) update[i] -= previous_mean[i];
-  result.parameter_norm = norm(moments.after.mean);
-  result.update_norm = norm(update);
-  if (!std::isnan(result.gradient_norm)) result.gradient_norm = norm(moments.gradient.mean);
-  return result;
-}
-
 namespace {
 
 std::vector<double> accuracies(const std::vector<WeightedScore>& scores, std::size_t nodes) {

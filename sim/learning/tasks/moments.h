@@ -112,9 +112,6 @@ GradientSpread gradient_spread(const StepMoments& moments);
 
 /// Returns the metrics of a settled step.
 StepMeasurement measure(const StepMoments& moments);
-/// Returns the metrics of a step that isn't settled, but whose rows have all been folded in.
-/// `previous_mean` is the averaged model of the previous step.
-StepMeasurement measure(const StepMoments& moments, const std::vector<double>& previous_mean);
 
 /// Returns the per-node and per-layer metrics of a settled evaluation step.
 Spread measure_spread(const StepMoments& moments, const LayerSegments& segments);

@@ -47,7 +47,7 @@ class RowPool {
  public:
   /// `scratch` is the folder that holds the rows, or empty for RAM (row_memory.h).
   explicit RowPool(std::size_t row_bytes, std::string scratch = {})
-      : row_bytes_(row_bytes), shared_(std::make_unique<Shared>(row_bytes, std::move(scratch))) {}
+      : row_bytes_(row_bytes), memory_(row_bytes, std::move(scratch)) {}
 
   RowId take() {
     if (free_.empty()) add_row();
@@ -70,7 +70,7 @@ class RowPool {
     return data != nullptr ? data : attach(id);
   }
   /// See RowMemory::make_mappable.
-  void make_mappable() { shared_->memory.make_mappable(); }
+  void make_mappable() { memory_.make_mappable(); }
   /// With a mirror, only one thread may use the pool.
   void set_mirror(RowMirror* mirror) { mirror_ = mirror; }
   /// Declares that only the mirror has the row's values, so that `data` has to download them.
@@ -78,13 +78,13 @@ class RowPool {
     detach(used(id));
     slot(id).is_elsewhere = true;
   }
-  TemporaryRow temporary() { return TemporaryRow(shared_->memory); }
+  TemporaryRow temporary() { return TemporaryRow(memory_); }
   std::size_t row_bytes() const { return row_bytes_; }
   /// Returns the number of row indices, in use or free.
   std::size_t rows() const { return rows_; }
   std::size_t in_use() const { return rows_ - free_.size(); }
   /// Returns the peak number of rows that had memory, including temporary ones.
-  std::size_t allocated() const { return shared_->memory.rows(); }
+  std::size_t allocated() const { return memory_.rows(); }
 
   /// Saves or loads the rows in use. Loading throws ArchiveError if the row size differs.
   template <class Archive>
@@ -109,11 +109,6 @@ class RowPool {
   }
 
  private:
-  struct Shared {
-    Shared(std::size_t row_bytes, std::string scratch) : memory(row_bytes, std::move(scratch)) {}
-    RowMemory memory;
-    std::mutex attaching;
-  };
   struct Slot {
     std::atomic<std::byte*> data = nullptr;
     std::int32_t uses = 0;
@@ -136,14 +131,14 @@ class RowPool {
   }
   // Several threads may start on different columns of a new row at once.
   std::byte* attach(RowId id) {
-    const std::lock_guard guard(shared_->attaching);
+    const std::lock_guard guard(attaching_);
     Slot& row = slot(id);
-    if (row.data == nullptr) row.data.store(shared_->memory.take(), std::memory_order_release);
+    if (row.data == nullptr) row.data.store(memory_.take(), std::memory_order_release);
     if (row.is_elsewhere) mirror_->download(id, row.data);
     return row.data;
   }
   void detach(Slot& row) {
-    if (std::byte* data = row.data) shared_->memory.give_back(data);
+    if (std::byte* data = row.data) memory_.give_back(data);
     row.data.store(nullptr, std::memory_order_relaxed);
   }
   void forget_copy(RowId id) {
@@ -174,7 +169,8 @@ class RowPool {
   }
 
   std::size_t row_bytes_;
-  std::unique_ptr<Shared> shared_;  ///< on the heap, so that a pool can be moved
+  RowMemory memory_;
+  std::mutex attaching_;
   RowMirror* mirror_ = nullptr;
   std::size_t rows_ = 0;
   std::array<std::unique_ptr<Slot[]>, 26> segments_;

@@ -8,6 +8,7 @@
 //   float* x = store.block<float>(id, {0, 1024});     // the first 1024 columns
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <map>
 #include <memory>
@@ -29,6 +30,14 @@ namespace consim::sim {
 template <class Work>
 decltype(auto) with_type(Scalar scalar, const Work& work) {
   return scalar == Scalar::kFloat ? work(float{}) : work(double{});
+}
+
+/// Writes the values to the row, rounded to its dtype.
+inline void round_into(const std::vector<double>& values, Row row) {
+  with_type(row.scalar(), [&]<class T>(T) {
+    std::ranges::transform(values, row.as<T>().begin(),
+                           [](double value) { return static_cast<T>(value); });
+  });
 }
 
 /// Returns the range that contains the slice, which is the whole row if the slice is random.
@@ -113,8 +122,7 @@ class Store {
     writers_.assign(pool.rows(), {});
     buffer_tasks_.assign(buffer_tasks_.size(), {});
   }
-  /// These two return views of memory that the caller owns.
-  Row row_in(std::vector<std::byte>& bytes) const { return {scalar, bytes.data(), dimension}; }
+  /// Returns a view of memory that the caller owns.
   Row buffers_in(std::vector<std::byte>& bytes) const {
     return {scalar, bytes.data(), buffer_size};
   }

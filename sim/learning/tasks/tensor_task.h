@@ -49,9 +49,8 @@ struct Workspace {
   std::shared_ptr<LearnerWorker> worker;
   double half_batch_share = 0;           ///< cached Learner::half_batch_share()
   IsStopped is_stopped = never_stopped;  ///< ends evaluations early
-  /// Scratch memory. Tasks take model-sized memory from RowPool::temporary, so only `other_buffers`
-  /// is used.
-  std::vector<std::byte> gradient = {}, other_point = {}, other_gradient = {}, other_buffers = {};
+  /// Scratch memory for buffers. Tasks take model-sized memory from RowPool::temporary.
+  std::vector<std::byte> other_buffers = {};
 };
 
 /// Describes the gradient of one node's mini-batch at `point`, and what to measure about it.
@@ -286,8 +285,6 @@ struct WeightedSum {
   void add_up(Store& store, ColumnRange some) const;
   template <class T>
   void keep(Store& store, ColumnRange some) const;
-  template <class T>
-  void measure_displacement(Store& store, ColumnRange block) const;
 };
 
 /// Computes a robust aggregate of the terms of `rows`. The first term is the node's own row.
@@ -313,7 +310,6 @@ struct Fold {
   StageMoments* stage = nullptr;  ///< a member of `moments`
   const LayerSegments* segments = nullptr;
   std::int64_t k = 1;
-  NodeId buffers_of = -1;  ///< if >= 0, this node's buffers are added to the mean of the buffers
   void run(Store& store, ColumnRange columns) const;
   void finish(RowPool& pool) const;
 };
@@ -323,7 +319,7 @@ struct Deviation {
   RowId row = kNoRow;
   StepMoments* moments = nullptr;  ///< counts this task as pending
   double* squares = nullptr;       ///< receives ‖row − mean‖², one value per summation piece
-  const double* mean = nullptr;    ///< by default `moments->after.mean`
+  const double* mean = nullptr;
   void run(Store& store, ColumnRange columns) const;
   void finish(RowPool& pool) const;
 };

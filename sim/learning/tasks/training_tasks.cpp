@@ -292,11 +292,6 @@ void WeightedSum::keep(Store& store, ColumnRange some) const {
     std::ranges::copy(span_of<T>(store, replaced, some), result.begin());
 }
 
-template <class T>
-void WeightedSum::measure_displacement(Store& store, ColumnRange block) const {
-  if (displacement != nullptr) add_displacement(store, replaced, out, block, displacement);
-}
-
 void WeightedSum::run(Store& store, ColumnRange block) const {
   with_type(store.scalar, [&]<class T>(T) {
     const ColumnRange summed = common(block, columns);
@@ -305,8 +300,8 @@ void WeightedSum::run(Store& store, ColumnRange block) const {
       keep<T>(store, common(block, {0, columns.begin}));
       keep<T>(store, common(block, {columns.end, store.dimension}));
     }
-    measure_displacement<T>(store, block);
   });
+  if (displacement != nullptr) add_displacement(store, replaced, out, block, displacement);
 }
 
 void WeightedSum::finish(RowPool& pool) const {

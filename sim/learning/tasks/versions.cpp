@@ -2,12 +2,6 @@
 
 namespace consim::sim {
 
-VersionId Versions::add(const Shared& shared, std::int32_t times) {
-  const VersionId id = promise(shared.variables, times, 0);
-  fulfill(id, shared);
-  return id;
-}
-
 VersionId Versions::promise(VariableSet variables, std::int32_t times, std::uint32_t step) {
   const int size = variables.size();
   CONSIM_ASSERT(size >= 1 && times >= 1, size, times);

@@ -7,10 +7,11 @@
 //
 //   Versions versions(nodes, variables.size());
 //   versions.row(3, kModel) = x;
-//   VersionId sent = versions.add({.variables = kModel, .rows = {x}}, 1);   // after pool.use(x)
+//   VersionId sent = versions.promise(kModel, 1, step);
+//   versions.fulfill(sent, {.variables = kModel, .rows = {x}});   // after pool.use(x)
 //   RowId received = versions.take(sent, kModel);     // transfers the reference
 //
-// A version can also be promised, and get its rows when the work of a later step is carried out
+// A version is promised first, and gets its rows when the work of its step is carried out
 // (backlog.h).
 //
 // Not thread-safe: the owner must lock.
@@ -49,9 +50,8 @@ class Versions {
     return rows_[index_of(variable) * nodes_ + static_cast<std::size_t>(node)];
   }
 
-  /// Registers a version, each of whose variables will be taken `times` times.
-  VersionId add(const Shared& shared, std::int32_t times);
-  /// Registers a version whose rows `fulfill` will provide in logical step `step`.
+  /// Registers a version whose rows `fulfill` will provide in logical step `step`. Each of its
+  /// variables will be taken `times` times.
   VersionId promise(VariableSet variables, std::int32_t times, std::uint32_t step);
   void fulfill(VersionId version, const Shared& shared);
   /// Returns the step in which a promised version gets its rows, or −1 if it has them.

@@ -139,7 +139,7 @@ BOOST_AUTO_TEST_CASE(an_average_is_one_row_for_all_nodes) {
       mean = sum(1, mean, 1.0 / 3, swarm.parameters(i));
       versions.push_back(swarm.share(i, kModel));
     }
-    const sim::VersionId average = swarm.average(versions);
+    const sim::VersionId average = swarm.average(versions, {});
     for (NodeId i = 0; i < 3; ++i) swarm.combine(i, kModel, std::array{Term{average, 1}});
     for (NodeId i = 0; i < 3; ++i)
       BOOST_TEST(largest_difference(swarm.parameters(i), mean) < 1e-6);  // floats below 5
