@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "base/check.h"
+#include "base/quantity.h"
 
 namespace consim::models {
 namespace {
@@ -13,10 +14,6 @@ std::vector<std::int64_t> part_of(const std::vector<std::int64_t>& samples, std:
   const std::int64_t first = part * size;
   CONSIM_ASSERT(part >= 0 && first < std::ssize(samples), part);
   return {samples.begin() + first, samples.begin() + std::min(std::ssize(samples), first + size)};
-}
-
-std::int64_t parts_of(std::int64_t samples, std::int64_t size) {
-  return (samples + size - 1) / size;
 }
 
 }  // namespace
@@ -81,7 +78,7 @@ const std::vector<std::int64_t>& SamplePlan::samples_of(sim::Split split) const 
 std::int64_t SamplePlan::evaluated(sim::Split split) const { return std::ssize(samples_of(split)); }
 
 std::int64_t SamplePlan::evaluation_parts(sim::Split split) const {
-  return parts_of(evaluated(split), evaluation_part_);
+  return base::divide_up(evaluated(split), evaluation_part_);
 }
 
 std::vector<std::int64_t> SamplePlan::evaluation_samples(sim::Split split,
@@ -94,7 +91,7 @@ std::int64_t SamplePlan::statistics_parts() const {
 }
 
 std::int64_t SamplePlan::gradient_parts() const {
-  return parts_of(std::ssize(gradient_train_), gradient_part_);
+  return base::divide_up(std::ssize(gradient_train_), gradient_part_);
 }
 
 std::vector<std::int64_t> SamplePlan::gradient_samples(std::int64_t part) const {

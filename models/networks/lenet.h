@@ -42,8 +42,6 @@ Model make_model(const GnLenet& config, const DataShape& data);
 // rather than 129 million, because the two layers of 4096 units are omitted. Convolution weights
 // are drawn from N(0, 2/fan_in). Source: simonyan2015very
 
-struct Model;
-
 struct Vgg11 {
   int width = 64;  ///< channels of the first convolution
   Norm norm = Norm::kBatch;

@@ -93,8 +93,6 @@ Model make_model(const Transformer& config, const DataShape& data);
 //
 // GPT-2 small: width 768, 12 layers, 12 heads, 50,257 tokens, a context of 1024.
 
-struct Model;
-
 struct Gpt {
   TransformerSize size = {.width = 128, .layers = 4, .heads = 4, .dropout = 0.1};
   bool operator==(const Gpt&) const = default;

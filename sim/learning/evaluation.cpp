@@ -212,6 +212,8 @@ std::vector<double> mean_over_sample(TensorWork& work, TensorWork::Lock& lock,
   return sum;
 }
 
+double l2_norm(const std::vector<double>& values) { return std::sqrt(dot(values, values)); }
+
 void add_sharpness(TensorWork& work, TensorWork::Lock& lock, EvaluationState& state,
                    Evaluation& row) {
   const auto multiply = [&](std::vector<double>& v) {
@@ -284,8 +286,7 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
   const double log_loss = test.log_loss / static_cast<double>(test.score.samples);
   result.test_perplexity = std::exp(work.learner.predicts_text() ? result.test_loss : log_loss);
   if (work.learner.gradient_parts() > 0) {
-    result.mean_model_gradient_norm =
-        std::sqrt(squared_norm<double>(mean_over_sample(work, lock, state)));
+    result.mean_model_gradient_norm = l2_norm(mean_over_sample(work, lock, state));
     if (model.measure_sharpness) add_sharpness(work, lock, state, result);
     if (work.is_stopped()) return std::nullopt;
   }

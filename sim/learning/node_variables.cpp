@@ -11,41 +11,10 @@
 #include "base/check.h"
 #include "base/errors.h"
 #include "sim/learning/operations/random_fragments.h"
+#include "sim/results/word_hash.h"
 
 namespace consim::sim {
 namespace {
-
-// Hashes rows as if they were contiguous in memory.
-class JoinedRows {
- public:
-  explicit JoinedRows(base::Hash64& hash) : hash_(hash) {}
-  ~JoinedRows() { hash_.add_bytes(&word_, filled_); }
-  JoinedRows(const JoinedRows&) = delete;
-  JoinedRows& operator=(const JoinedRows&) = delete;
-
-  void add(const std::byte* data, std::size_t size) {
-    for (std::uint64_t word = 0; filled_ == 0 && size >= sizeof word;
-         data += sizeof word, size -= sizeof word) {
-      std::memcpy(&word, data, sizeof word);
-      hash_.add(word);
-    }
-    while (size > 0) {
-      const std::size_t part = std::min(size, sizeof word_ - filled_);
-      std::memcpy(reinterpret_cast<std::byte*>(&word_) + filled_, data, part);
-      data += part;
-      size -= part;
-      filled_ += part;
-      if (filled_ < sizeof word_) continue;
-      hash_.add(word_);
-      word_ = filled_ = 0;
-    }
-  }
-
- private:
-  base::Hash64& hash_;
-  std::uint64_t word_ = 0;
-  std::size_t filled_ = 0;  ///< bytes of word_ filled so far
-};
 
 // A gradient has no row before it is computed, or once a fused step has consumed it.
 void require_gradient(Variable variable, RowId row) {
@@ -528,15 +497,16 @@ base::Hash64 NodeVariables::hash() {
   const std::size_t size = work_.store.pool.row_bytes();
   for (NodeId id = 0; id < work_.store.nodes; ++id)
     result.add_bytes(work_.store.pool.data(row_of(id, kModel)), size);
-  {
-    JoinedRows others(result);
-    for (std::size_t place = index_of(kGradient) + 1; place < versions_.variables(); ++place)
-      for (NodeId id = 0; id < work_.store.nodes; ++id)
-        if (const RowId row = versions_.row(id, static_cast<Variable>(place)); row != kNoRow)
-          others.add(work_.store.pool.data(row), size);
-    for (const auto& [key, row] : clients_.rows())
-      if (row != kNoRow) others.add(work_.store.pool.data(row), size);
-  }
+  results::WordHash others(result);
+  const auto add = [&](RowId row) {
+    if (row != kNoRow)
+      others.add({reinterpret_cast<const char*>(work_.store.pool.data(row)), size});
+  };
+  for (std::size_t place = index_of(kGradient) + 1; place < versions_.variables(); ++place)
+    for (NodeId id = 0; id < work_.store.nodes; ++id)
+      add(versions_.row(id, static_cast<Variable>(place)));
+  for (const auto& [key, row] : clients_.rows()) add(row);
+  result = others.result();
   result.add_bytes(work_.store.all_buffers.data(), work_.store.all_buffers.size());
   client_models_.add_to(result);
   return result;

@@ -14,7 +14,7 @@
 
 #include "base/errors.h"
 #include "base/files.h"
-#include "base/hash.h"
+#include "sim/results/word_hash.h"
 
 namespace consim::record {
 
@@ -41,41 +41,6 @@ std::string system_error(const char* what) {
 
 }  // namespace
 
-// Hash64 pads the last partial word of each call, so partial words are buffered until the next
-// call.
-class WordHash {
- public:
-  void add(std::string_view bytes) {
-    if (!part_.empty()) {
-      const std::size_t missing = std::min(8 - part_.size(), bytes.size());
-      part_.append(bytes.substr(0, missing));
-      bytes.remove_prefix(missing);
-      if (part_.size() < 8) return;
-      add_words(part_);
-      part_.clear();
-    }
-    add_words(bytes.substr(0, bytes.size() / 8 * 8));
-    part_ = bytes.substr(bytes.size() / 8 * 8);
-  }
-  std::uint64_t value() const {
-    base::Hash64 end = hash_;
-    end.add_bytes(part_.data(), part_.size());
-    return end.value();
-  }
-
- private:
-  void add_words(std::string_view bytes) {
-    for (; !bytes.empty(); bytes.remove_prefix(8)) {
-      std::uint64_t word = 0;
-      std::memcpy(&word, bytes.data(), 8);
-      hash_.add(word);
-    }
-  }
-
-  base::Hash64 hash_;
-  std::string part_;
-};
-
 class NewCheckpoint::Output {
  public:
   explicit Output(const std::filesystem::path& path) : path_(path), part_(path) {}
@@ -89,7 +54,7 @@ class NewCheckpoint::Output {
   }
   void commit() {
     flush();
-    const std::uint64_t hash = hash_.value();
+    const std::uint64_t hash = hash_.result().value();
     put({reinterpret_cast<const char*>(&hash), sizeof hash});
     part_.commit();
   }
@@ -112,7 +77,7 @@ class NewCheckpoint::Output {
   std::filesystem::path path_;
   base::PartFile part_;
   std::string buffer_;
-  WordHash hash_;
+  results::WordHash hash_;
 };
 
 NewCheckpoint::NewCheckpoint(const std::filesystem::path& path, CheckpointTexts texts,
@@ -167,7 +132,7 @@ std::uint32_t read_header(const std::filesystem::path& path, std::ifstream& file
 
 // Verifies the checksum in one pass. The header has been checked already.
 void require_unchanged(const std::filesystem::path& path, std::ifstream& file, std::uint64_t size) {
-  WordHash hash;
+  results::WordHash hash;
   std::string buffer(kBufferBytes, '\0');
   file.seekg(0);
   for (std::uint64_t left = size - kChecksumBytes; left > 0; left -= buffer.size()) {
@@ -178,7 +143,7 @@ void require_unchanged(const std::filesystem::path& path, std::ifstream& file, s
   std::uint64_t stored = 0;
   file.read(reinterpret_cast<char*>(&stored), sizeof stored);
   if (!file) base::refuse_file(path, system_error("can't be read"));
-  if (hash.value() != stored)
+  if (hash.result().value() != stored)
     refuse_at(path, size - kChecksumBytes, "was changed or cut off: the checksum differs",
               "to start over, remove it and its result");
 }

@@ -17,12 +17,15 @@
 
 namespace consim::record {
 
+using results::Column;
 using results::create_attribute;
 using results::DatasetText;
 using results::Handle;
 using results::Hdf5Id;
 using results::own;
+using results::Presence;
 using results::require;
+using results::Table;
 
 namespace {
 
@@ -205,16 +208,6 @@ void FixedGroup::attach_scales(Hdf5Id dataset, const DatasetText& text) const {
     attach_scale(dataset, open_scale(group_.id(), scale), dimension);
   }
 }
-
-using results::Column;
-using results::create_attribute;
-using results::DatasetText;
-using results::Handle;
-using results::Hdf5Id;
-using results::own;
-using results::Presence;
-using results::require;
-using results::Table;
 
 namespace {
 

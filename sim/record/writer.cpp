@@ -200,15 +200,21 @@ void ResultWriter::copy(const results::ResultFile& old, const ResumePoint& point
   }
 }
 
-void ResultWriter::add_notes(const std::vector<base::Note>& notes) {
-  if (!file_ || notes.empty()) return;
+bool ResultWriter::try_writing(const std::function<void()>& write) {
+  if (!file_) return false;
   const results::QuietErrors quiet;
   try {
     require_uncut();
-    results::append_notes(file_.id(), notes, descriptor_of(file_.id()));
+    write();
   } catch (const Hdf5Error& error) {
     fail(error);
   }
+  return !failure_;
+}
+
+void ResultWriter::add_notes(const std::vector<base::Note>& notes) {
+  if (notes.empty()) return;
+  try_writing([&] { results::append_notes(file_.id(), notes, descriptor_of(file_.id())); });
 }
 
 bool ResultWriter::takes_row() {
@@ -232,10 +238,7 @@ bool ResultWriter::append(RowTable<Row>& table, const Row& row, bool flush_now) 
 
 bool ResultWriter::flush() {
   CONSIM_ASSERT(!closed_);
-  if (!file_) return false;
-  const results::QuietErrors quiet;
-  try {
-    require_uncut();
+  try_writing([&] {
     tables_->write();
     renew_totals(file_.id(), totals_);
     flush_for_readers(file_);
@@ -243,9 +246,7 @@ bool ResultWriter::flush() {
     if (!failure_)
       failure_ =
           is_lost() ? kLost : reserve_space(descriptor_of(file_.id()), kRooms * closing_space_);
-  } catch (const Hdf5Error& error) {
-    fail(error);
-  }
+  });
   flushed_ = Clock::now();
   return !failure_;
 }
@@ -263,29 +264,15 @@ void ResultWriter::require_uncut() const {
 // The averaged model is stored last, since its step marks all models as complete.
 bool ResultWriter::store_model_parts(std::int64_t node,
                                      const std::vector<std::span<const double>>& parts) {
-  if (!file_) return false;
-  const results::QuietErrors quiet;
-  try {
-    require_uncut();
+  return try_writing([&] {
     write_model_parts(file_.id(), models_, node, parts);
     if (node < 0) renew_step_of_models(file_.id(), totals_.steps_done);
-  } catch (const Hdf5Error& error) {
-    fail(error);
-  }
-  return !failure_;
+  });
 }
 
 bool ResultWriter::store_client_model(std::int64_t row,
                                       const std::vector<std::span<const double>>& parts) {
-  if (!file_) return false;
-  const results::QuietErrors quiet;
-  try {
-    require_uncut();
-    write_client_model(file_.id(), client_models_, row, parts);
-  } catch (const Hdf5Error& error) {
-    fail(error);
-  }
-  return !failure_;
+  return try_writing([&] { write_client_model(file_.id(), client_models_, row, parts); });
 }
 
 bool ResultWriter::store() {

@@ -39,6 +39,7 @@
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -194,6 +195,9 @@ class ResultWriter {
   /// Buffers a row without flushing; a later row triggers the flush.
   template <class Row>
   bool keep(RowTable<Row>& table, const Row& row);
+  /// Calls `write` if the file is open, and records its error as the failure. Returns false after
+  /// any failure.
+  bool try_writing(const std::function<void()>& write);
   bool takes_row();
   bool flush_is_due() const { return Clock::now() - flushed_ >= flush_interval_; }
   bool is_lost() const;

@@ -255,14 +255,6 @@ void read_layers(Inspection& inspection, std::vector<LayerRecord>& layers) {
   read_column("size", &LayerRecord::size);
 }
 
-void read_metric_names(Inspection& inspection, std::vector<std::string>& names) {
-  if (!exists(inspection.file(), "metrics")) return;
-  with_dataset(inspection, fixed_dataset("metrics", "name"), [&](const DatasetReader& reader) {
-    if (reader.shape().size() != 1) throw UnexpectedForm("isn't a list");
-    reader.read(names, {0, reader.shape().front()});
-  });
-}
-
 // Detects each optional part by its first column.
 OptionalParts present_parts(Hdf5Id file) {
   return {.estimates = exists(file, "steps/critical_distance"),
@@ -293,7 +285,8 @@ void read_fixed(Inspection& inspection, ResultFile& result) {
   read_work(inspection, result.work);
   read_cluster(inspection, result.cluster);
   read_layers(inspection, result.layers);
-  read_metric_names(inspection, result.metrics);
+  if (exists(inspection.file(), "metrics"))
+    read_list(inspection, "name", result.metrics, "metrics");
   result.parts = present_parts(inspection.file());
 }
 

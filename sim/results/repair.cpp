@@ -132,13 +132,10 @@ void mend(const std::filesystem::path& copy, ResultFile& killed, RepairReport& r
   Handle file = open_clearing_the_mark(copy);
   // The end of file that the superblock records may lie before data that was written later.
   require(H5Fincrement_filesize(file.id(), 0), "correct the file's length");
-  report.cut_columns = cut(file.id(), killed.steps) + cut(file.id(), killed.evaluations) +
-                       cut(file.id(), killed.layer_rows) + cut(file.id(), killed.node_evaluations) +
-                       cut(file.id(), killed.events) + cut(file.id(), killed.phases) +
-                       cut(file.id(), killed.nodes) + cut(file.id(), killed.metric_rows) +
-                       cut(file.id(), killed.timing.links) +
-                       cut(file.id(), killed.timing.critical_path) +
-                       cut(file.id(), killed.timing.timeline) + cut(file.id(), killed.clients);
+  for_each_table([&](auto rows) { report.cut_columns += cut(file.id(), killed.*rows); });
+  report.cut_columns += cut(file.id(), killed.events) + cut(file.id(), killed.timing.links) +
+                        cut(file.id(), killed.timing.critical_path) +
+                        cut(file.id(), killed.timing.timeline);
   std::vector<StepValueRow> values;
   for (const StepRow& row : killed.steps) values.resize(values.size() + row.values.size());
   std::vector<EvaluationValueRow> added;

@@ -47,33 +47,85 @@ inline constexpr std::size_t kChunkAcross = 1024;
 template <class Row>
 Table<Row> table_of();
 template <>
-Table<StepRow> table_of<StepRow>();
+inline Table<StepRow> table_of<StepRow>() {
+  return {"steps", "a row for each recorded step", 1024, false, kColumns<StepRow>};
+}
 template <>
-Table<StepValueRow> table_of<StepValueRow>();
+inline Table<StepValueRow> table_of<StepValueRow>() {
+  return {"step_values", "a row for each value that a model or rule reported in a recorded step",
+          1024, true, kColumns<StepValueRow>};
+}
 template <>
-Table<EvaluationRow> table_of<EvaluationRow>();
+inline Table<EvaluationRow> table_of<EvaluationRow>() {
+  return {"evaluations", "a row for each evaluation of the averaged model", 128, false,
+          kColumns<EvaluationRow>};
+}
 template <>
-Table<EvaluationValueRow> table_of<EvaluationValueRow>();
+inline Table<EvaluationValueRow> table_of<EvaluationValueRow>() {
+  return {"evaluation_values", "a row for each value that a callback added to an evaluation", 128,
+          true, kColumns<EvaluationValueRow>};
+}
 template <>
-Table<LayerRow> table_of<LayerRow>();
+inline Table<LayerRow> table_of<LayerRow>() {
+  return {"layers",
+          "a row for each evaluation, a column for each layer of the model",
+          16,
+          true,
+          kColumns<LayerRow>,
+          "layer"};
+}
 template <>
-Table<NodeEvaluationRow> table_of<NodeEvaluationRow>();
+inline Table<NodeEvaluationRow> table_of<NodeEvaluationRow>() {
+  return {"node_evaluations",
+          "a row for each evaluation, a column for each node",
+          16,
+          true,
+          kColumns<NodeEvaluationRow>,
+          "node"};
+}
 template <>
-Table<MetricRow> table_of<MetricRow>();
+inline Table<MetricRow> table_of<MetricRow>() {
+  return {"metrics",
+          "a row for each evaluation, a column for each custom metric",
+          16,
+          true,
+          kColumns<MetricRow>,
+          "metric"};
+}
 template <>
-Table<EventRow> table_of<EventRow>();
+inline Table<EventRow> table_of<EventRow>() {
+  return {"events", "a row for each activity of a node, with `output.trace`", 8192, true,
+          kColumns<EventRow>};
+}
 template <>
-Table<PhaseRow> table_of<PhaseRow>();
+inline Table<PhaseRow> table_of<PhaseRow>() {
+  return {"phases", "a row for each phase of training, written at the end", 16, false,
+          kColumns<PhaseRow>};
+}
 template <>
-Table<NodeRow> table_of<NodeRow>();
+inline Table<NodeRow> table_of<NodeRow>() {
+  return {"nodes", "a row for each node, written at the end", 1024, false, kColumns<NodeRow>};
+}
 template <>
-Table<ClientRow> table_of<ClientRow>();
+inline Table<ClientRow> table_of<ClientRow>() {
+  return {"clients", "a row for each client, written at the end", 1024, true, kColumns<ClientRow>,
+          "metric"};
+}
 template <>
-Table<LinkRow> table_of<LinkRow>();
+inline Table<LinkRow> table_of<LinkRow>() {
+  return {"links", "a row for each link that has carried bytes, written at the end", 256, true,
+          kColumns<LinkRow>};
+}
 template <>
-Table<PathRow> table_of<PathRow>();
+inline Table<PathRow> table_of<PathRow>() {
+  return {"critical_path", "a row for each cause and its node or link, written at the end", 256,
+          true, kColumns<PathRow>};
+}
 template <>
-Table<TimelineRow> table_of<TimelineRow>();
+inline Table<TimelineRow> table_of<TimelineRow>() {
+  return {"timeline", "the first activities that some node has waited for, written at the end", 256,
+          true, kColumns<TimelineRow>};
+}
 
 /// A dataset that is written once. `scales` names its dimensions, separated by spaces; it is empty
 /// for a scalar.

@@ -1,5 +1,7 @@
 #include "models/torch/torch_learner.h"
 
+#include <ATen/Parallel.h>
+
 #include <algorithm>
 #include <array>
 #include <boost/test/data/monomorphic.hpp>

@@ -44,9 +44,4 @@ description::Format<Aggregation> aggregation_format();
 template <class T>
 void aggregate(const Aggregation& by, std::span<const WeightedRow<T>> rows, std::span<T> out);
 
-extern template void aggregate(const Aggregation&, std::span<const WeightedRow<float>>,
-                               std::span<float>);
-extern template void aggregate(const Aggregation&, std::span<const WeightedRow<double>>,
-                               std::span<double>);
-
 }  // namespace consim::sim

@@ -75,15 +75,4 @@ double squared_distance(std::span<const T> a, std::span<const T> b);
 template <class T>
 double squared_distance_to_mean(std::span<const T> x, std::span<const double> mean);
 
-extern template void combine(std::span<float>, std::span<const WeightedRow<float>>);
-extern template void combine(std::span<double>, std::span<const WeightedRow<double>>);
-extern template void average(std::span<float>, std::span<const float* const>);
-extern template void average(std::span<double>, std::span<const double* const>);
-extern template double fold(std::span<const float>, std::span<double>, double);
-extern template double fold(std::span<const double>, std::span<double>, double);
-extern template double squared_distance(std::span<const float>, std::span<const float>);
-extern template double squared_distance(std::span<const double>, std::span<const double>);
-extern template double squared_distance_to_mean(std::span<const float>, std::span<const double>);
-extern template double squared_distance_to_mean(std::span<const double>, std::span<const double>);
-
 }  // namespace consim::sim

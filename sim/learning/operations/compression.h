@@ -128,11 +128,6 @@ template <class T>
 void compress(const Compression& by, const ParameterLayout& layout, const CompressionPlace& place,
               std::span<T> values);
 
-extern template void compress(const Compression&, const ParameterLayout&, const CompressionPlace&,
-                              std::span<float>);
-extern template void compress(const Compression&, const ParameterLayout&, const CompressionPlace&,
-                              std::span<double>);
-
 // LayerSegments splits the layers of a parameter row (blocks of its layout) at the boundaries of
 // summation pieces (column_kernels.h).
 //

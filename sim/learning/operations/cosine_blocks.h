@@ -70,7 +70,4 @@ class CosineBlocks {
   std::int64_t block_rows_ = 1, block_columns_ = 1;
 };
 
-extern template void CosineBlocks::keep_largest(std::int64_t, std::span<float>) const;
-extern template void CosineBlocks::keep_largest(std::int64_t, std::span<double>) const;
-
 }  // namespace consim::sim

@@ -21,7 +21,4 @@ namespace consim::sim {
 template <class T>
 double add_gram(std::span<const T* const> rows, ColumnRange columns, std::span<double> gram);
 
-extern template double add_gram(std::span<const float* const>, ColumnRange, std::span<double>);
-extern template double add_gram(std::span<const double* const>, ColumnRange, std::span<double>);
-
 }  // namespace consim::sim

@@ -38,9 +38,4 @@ template <class T>
 void power_step(const LowRank& by, const std::vector<std::int64_t>& shape, std::span<T> matrix,
                 std::span<T> factors);
 
-extern template void power_step(const LowRank&, const std::vector<std::int64_t>&, std::span<float>,
-                                std::span<float>);
-extern template void power_step(const LowRank&, const std::vector<std::int64_t>&, std::span<double>,
-                                std::span<double>);
-
 }  // namespace consim::sim

@@ -42,11 +42,4 @@ using AdamW = AdamWith<true>;
 template <class T, bool decoupled>
 void update(const AdamWith<decoupled>& adam, StepSize size, const StepRows<T>& rows);
 
-extern template struct AdamWith<false>;
-extern template struct AdamWith<true>;
-extern template void update(const Adam&, StepSize, const StepRows<float>&);
-extern template void update(const Adam&, StepSize, const StepRows<double>&);
-extern template void update(const AdamW&, StepSize, const StepRows<float>&);
-extern template void update(const AdamW&, StepSize, const StepRows<double>&);
-
 }  // namespace consim::sim

@@ -57,7 +57,4 @@ struct Muon {
 template <class T>
 void update(const Muon& muon, StepSize size, const StepRows<T>& rows);
 
-extern template void update(const Muon&, StepSize, const StepRows<float>&);
-extern template void update(const Muon&, StepSize, const StepRows<double>&);
-
 }  // namespace consim::sim

@@ -39,7 +39,4 @@ struct Sgd {
 template <class T>
 void update(const Sgd& sgd, StepSize size, const StepRows<T>& rows);
 
-extern template void update(const Sgd&, StepSize, const StepRows<float>&);
-extern template void update(const Sgd&, StepSize, const StepRows<double>&);
-
 }  // namespace consim::sim
