@@ -7,7 +7,9 @@
 #pragma once
 
 #include <nanobind/nanobind.h>
+#include <nanobind/stl/string.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -61,6 +63,15 @@ nb::object call(const nb::object& function, const Arguments&... arguments) {
   } catch (nb::python_error& error) {
     throw CallbackError(std::move(error));
   }
+}
+
+/// Returns a receiver of notes that calls a Python function, which must outlive it. It may be
+/// called without the GIL.
+inline std::function<void(const std::string&)> notes_to(nb::handle warn) {
+  return [warn](const std::string& note) {
+    const nb::gil_scoped_acquire lock;
+    warn(note);
+  };
 }
 
 }  // namespace consim::python

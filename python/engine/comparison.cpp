@@ -1,5 +1,4 @@
-#include "python/engine/comparison.h"
-
+// Binds the comparison of methods (run/compare/comparison.h) for python/consim/comparisons.py.
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/pair.h>
 #include <nanobind/stl/string.h>
@@ -13,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "python/engine/bindings.h"
 #include "python/engine/given.h"
 #include "python/engine/python_rule.h"
 #include "run/compare/comparison.h"

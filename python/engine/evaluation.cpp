@@ -5,8 +5,9 @@
 #include <string>
 
 #include "base/description/document.h"
+#include "python/engine/bindings.h"
+#include "python/engine/callback.h"
 #include "python/engine/given.h"
-#include "python/engine/results.h"
 #include "python/engine/values.h"
 #include "run/stored_model.h"
 

@@ -12,7 +12,8 @@
 
 #include "base/files.h"
 #include "python/engine/arrays.h"
-#include "python/engine/results.h"
+#include "python/engine/bindings.h"
+#include "python/engine/callback.h"
 #include "python/engine/values.h"
 #include "run/results/run_diff.h"
 #include "run/results/run_figure.h"

@@ -1,5 +1,5 @@
-#include "python/engine/gpus.h"
-
+// Binds run/batch/gpu_assignment.h and models/installed_gpus.h, and selects the GPU of the engine's
+// threads. The Python side is python/consim/_torch/devices.py.
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "models/installed_gpus.h"
+#include "python/engine/bindings.h"
 #include "python/engine/callback.h"
 #include "run/batch/gpu_assignment.h"
 #include "sim/learning/tasks/thread_setup.h"

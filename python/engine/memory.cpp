@@ -1,5 +1,4 @@
-#include "python/engine/memory.h"
-
+// Access to memory by address, for python/consim/_state/.
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/pair.h>
 #include <nanobind/stl/vector.h>
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "python/engine/bindings.h"
 #include "sim/learning/tasks/row_owner.h"
 
 namespace consim::python {

@@ -9,24 +9,16 @@
 #include "base/errors.h"
 #include "base/locks.h"
 #include "base/option_names.h"
+#include "python/engine/bindings.h"
 #include "python/engine/callback.h"
-#include "python/engine/comparison.h"
 #include "python/engine/counted_work.h"
 #include "python/engine/cpu_kernels.h"
 #include "python/engine/data.h"
 #include "python/engine/given.h"
-#include "python/engine/gpus.h"
-#include "python/engine/memory.h"
 #include "python/engine/model_info.h"
 #include "python/engine/program.h"
 #include "python/engine/python_protocol.h"
 #include "python/engine/python_rule.h"
-#include "python/engine/results.h"
-#include "python/engine/runs.h"
-#include "python/engine/script.h"
-#include "python/engine/study.h"
-#include "python/engine/sweep.h"
-#include "python/engine/timing.h"
 #include "python/engine/topology.h"
 #include "run/resume/numerics.h"
 
@@ -68,6 +60,8 @@ NB_MODULE(_engine, module) {
   bind_gpus(module);
   bind_study(module);
   bind_comparison(module);
+  bind_exports(module);
+  bind_evaluation(module);
   bind_results(module);
   bind_data(module);
   bind_counted_work(module);

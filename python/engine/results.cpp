@@ -1,5 +1,4 @@
-#include "python/engine/results.h"
-
+// Python bindings for result files: column order, run status and comparisons.
 #include <nanobind/stl/filesystem.h>
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/string.h>
@@ -17,6 +16,8 @@
 #include "analysis/run_chart.h"
 #include "base/description/document.h"
 #include "base/errors.h"
+#include "python/engine/bindings.h"
+#include "python/engine/callback.h"
 #include "run/ending.h"
 #include "run/results/grouping.h"
 #include "run/results/key_columns.h"
@@ -213,8 +214,6 @@ nb::dict columns_of() {
 
 void bind_results(nb::module_& module) {
   using namespace results;
-  bind_exports(module);
-  bind_evaluation(module);
   // Each table's columns in the order of docs/result-file.md; the files list them alphabetically.
   module.attr("columns") = columns_of<StepRow, EvaluationRow, PhaseRow, NodeRow, EventRow, LinkRow,
                                       PathRow, TimelineRow, ClientRow>();

@@ -1,5 +1,10 @@
-#include "python/engine/runs.h"
-
+// Binds runs and estimates. The Python side is python/consim/runs.py.
+//
+//   resolved = _engine.ResolvedRun(_engine.RunRequest(scenario, file, set))
+//   summary = resolved.execute(_engine.RunOptions(output="ring.h5"), _engine.Notes(print))
+//
+// Any other binding that needs a scenario with the caller's model takes a `const RunRequest&`
+// (given.h), which runs.prepared() makes.
 #include <nanobind/stl/filesystem.h>
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/pair.h>
@@ -16,6 +21,7 @@
 #include <variant>
 #include <vector>
 
+#include "python/engine/bindings.h"
 #include "python/engine/callback.h"
 #include "python/engine/caught_signals.h"
 #include "python/engine/given.h"

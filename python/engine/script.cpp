@@ -1,5 +1,4 @@
-#include "python/engine/script.h"
-
+// Connects run/script.h to the launcher in python/consim/launcher.
 #include <nanobind/stl/array.h>
 #include <nanobind/stl/map.h>
 #include <nanobind/stl/optional.h>
@@ -12,13 +11,13 @@
 #include <algorithm>
 #include <array>
 
+#include "python/engine/bindings.h"
 #include "python/engine/counted_work.h"
 #include "run/script.h"
 
 namespace consim::python {
 namespace {
 
-namespace nb = nanobind;
 using namespace nb::literals;
 using run::ScriptRun;
 using sim::Replay;

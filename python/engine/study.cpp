@@ -1,5 +1,4 @@
-#include "python/engine/study.h"
-
+// Binds run/study/study.h, for consim.study.
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
@@ -9,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "python/engine/bindings.h"
 #include "python/engine/given.h"
 #include "python/engine/python_rule.h"
 #include "python/engine/values.h"

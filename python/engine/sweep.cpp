@@ -1,5 +1,4 @@
-#include "python/engine/sweep.h"
-
+// Plans the runs of a sweep, which python/consim/sweeps.py then executes.
 #include <fmt/format.h>
 #include <nanobind/stl/map.h>
 #include <nanobind/stl/optional.h>
@@ -19,6 +18,7 @@
 #include <vector>
 
 #include "analysis/quantity.h"
+#include "python/engine/bindings.h"
 #include "python/engine/given.h"
 #include "python/engine/values.h"
 #include "run/answers/answer_files.h"

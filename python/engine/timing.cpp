@@ -1,5 +1,5 @@
-#include "python/engine/timing.h"
-
+// Python bindings for the questions about a scenario that need no training: `consim validate`,
+// `profile` and `calibrate`, and the ranking of topologies. Each has a Python module of its name.
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
@@ -14,6 +14,7 @@
 
 #include "base/description/document.h"
 #include "base/errors.h"
+#include "python/engine/bindings.h"
 #include "python/engine/given.h"
 #include "python/engine/topology.h"
 #include "python/engine/values.h"
