@@ -6,7 +6,6 @@ import dataclasses
 import operator
 import os
 import pathlib
-from typing import Any
 
 from consim import _engine
 from consim._output._notes import warn_caller
@@ -73,16 +72,10 @@ def export(
     outputs = [os.fspath(one or "") for one in (model, csv, hdf5, tensorboard)]
     node = None if node is None else operator.index(node)
     tables, logs, keys, step, mean, deviation = _engine.export(
-        some_paths_of(results), outputs, node, bool(overwrite), _write_script, warn_caller
+        some_paths_of(results), outputs, node, bool(overwrite), warn_caller
     )
     paths = [pathlib.Path(one) for one in (model, *tables, hdf5, *logs) if one]
     return Export(paths, keys, step if model else None, mean, deviation)
-
-
-def _write_script(*arguments: Any) -> None:
-    from consim import built_in  # imports PyTorch, which other exports don't need
-
-    built_in.write_script(*arguments)
 
 
 def trace(result: Source, output: str | os.PathLike[str], *, overwrite: bool = False) -> int:

@@ -10,11 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "base/files.h"
-#include "python/engine/arrays.h"
 #include "python/engine/bindings.h"
 #include "python/engine/callback.h"
-#include "python/engine/values.h"
 #include "run/results/run_diff.h"
 #include "run/results/run_figure.h"
 #include "run/study/html_report.h"
@@ -35,21 +32,6 @@ nb::tuple diff_tuple(const std::string& first, const std::string& second, nb::ha
       rows.append(nb::make_tuple(one.group, one.place, name, a, b, one.row));
   }
   return nb::make_tuple(to_text(diff), keys, rows, diff.same_trajectory);
-}
-
-// `write_script` is the function of python/consim/built_in.py.
-run::Exported export_with(run::ExportRequest request, nb::handle write_script, nb::handle warn) {
-  request.save_script = [&](const models::NetworkConfig& network, const models::DataShape& data,
-                            const std::vector<base::NamedArray>& tensors, const std::string& file) {
-    nb::dict arrays;
-    for (const base::NamedArray& tensor : tensors)
-      arrays[tensor.name.c_str()] = array_of(tensor.values, tensor.shape);
-    base::PartFile part(file);
-    write_script(to_python(models::network_format().write(network)), data.input, data.outputs,
-                 arrays, part.path().string());
-    part.commit();
-  };
-  return export_results(request, notes_to(warn));
 }
 
 void bind_figures(nb::module_& module) {
@@ -106,18 +88,17 @@ void bind_exports(nb::module_& module) {
   module.def(
       "export",
       [](const std::vector<string>& results, const std::vector<string>& outputs,
-         std::optional<std::int64_t> node, bool overwrite, nb::handle write_script,
-         nb::handle warn) {
-        const run::Exported done = export_with(
+         std::optional<std::int64_t> node, bool overwrite, nb::handle warn) {
+        const run::Exported done = run::export_results(
             {results, outputs.at(0), outputs.at(1), outputs.at(2), outputs.at(3), node, overwrite},
-            write_script, warn);
+            notes_to(warn));
         nb::list tables;
         for (const auto& [folder, names] : done.tables)
           for (const string& name : names) tables.append(folder + '/' + name);
         return nb::make_tuple(tables, done.logs, done.keys, done.step, done.input_mean,
                               done.input_deviation);
       },
-      "results"_a, "outputs"_a, "node"_a.none(), "overwrite"_a, "write_script"_a, "warn"_a);
+      "results"_a, "outputs"_a, "node"_a.none(), "overwrite"_a, "warn"_a);
 }
 
 }  // namespace consim::python

@@ -69,10 +69,7 @@ void export_script(const ExportRequest& request, const results::StoredModel& mod
   shape.input.assign(sizes.begin(), sizes.end());
   shape.outputs = model_input<std::int64_t>(model, "outputs");
   shape.text = model_input<bool>(model, "text");
-  if (shape.text && !std::holds_alternative<models::TorchScript>(workload->model))
-    base::refuse_file(request.model, "text models can't be exported as TorchScript",
-                      "export the arrays, as NAME.npz");
-  request.save_script(workload->model, shape, model.tensors, request.model);
+  models::save_script(workload->model, shape, model.tensors, request.model);
 }
 
 void export_model(const ExportRequest& request, const Notify& note, Exported& done) {

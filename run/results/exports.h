@@ -8,12 +8,10 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "models/module_file.h"
 #include "run/results/compared_runs.h"
 
 namespace consim::run {
@@ -24,8 +22,6 @@ struct ExportRequest {
   std::string model = {}, csv = {}, hdf5 = {}, tensorboard = {};
   std::optional<std::int64_t> node = {};  ///< its model replaces the averaged model
   bool overwrite = false;
-  /// Writes TorchScript. Python has its own, since it doesn't load LibTorch.
-  std::function<decltype(models::save_script)> save_script = models::save_script;
 };
 
 struct Exported {
