@@ -44,19 +44,8 @@ Partition = Union[Sequence[Sequence[int]], Mapping[Any, Sequence[int]]]
 
 _MAX_WORKERS = 1024  # as for the command's --threads
 
-# The entries of `Result.summary`, besides "output" and "notes".
+# The entries of `Result.summary` that describe the scenario.
 _OF_SCENARIO = ("is_script", "timing_only", "evaluates_local_models", "is_quadratic", "output_path")
-_OF_SUMMARY = (
-    "status",
-    "reason",
-    "nodes",
-    "steps",
-    "simulated_seconds",
-    "host_seconds",
-    "samples_per_second",
-    "trajectory_hash",
-    "was_reused",
-)
 
 # The arguments that only a custom model can have.
 _OF_MODEL = (
@@ -471,14 +460,13 @@ def execute(
                 summary = resolved.execute(call.options, notes, progress=poll, callbacks=given, marker=marker)
             except NeedsNewInterpreter:
                 summary = interpreter.run(what, call.options, notes, marker)
-            hooks.status = summary.status
+            hooks.status = summary["status"]
     notes.add_all(_late_notes(call, summary))
     facts = {name: getattr(resolved, name) for name in _OF_SCENARIO}
-    outcome = {name: getattr(summary, name) for name in _OF_SUMMARY}
-    output = summary.output
+    output = summary["output"]
     if (directory := what.get("directory")) and output.is_relative_to(directory):
         output = output.relative_to(directory)
-    return {**outcome, "output": str(output), "notes": [note.text for note in notes.reported], **facts}
+    return {**summary, "output": str(output), "notes": [note.text for note in notes.reported], **facts}
 
 
 def _unused_arguments(work: Work, resolved: _engine.ResolvedRun) -> list[_engine.Note]:
@@ -525,13 +513,13 @@ def _unused_without_output(
     return remarks
 
 
-def _late_notes(call: Call, summary: _engine.RunSummary) -> list[str | _engine.Note]:
+def _late_notes(call: Call, summary: Mapping[str, Any]) -> list[str | _engine.Note]:
     """Returns the notes on the caller's code that are known only when the run has ended."""
-    params, stop_step, is_complete = call.work.params, call.callbacks.stop_step, summary.status == Status.COMPLETE
-    unread = sorted(params.unread) if params and is_complete and not summary.was_reused else []
+    params, stop_step, is_complete = call.work.params, call.callbacks.stop_step, summary["status"] == Status.COMPLETE
+    unread = sorted(params.unread) if params and is_complete and not summary["was_reused"] else []
     texts = [f"params.{name} has no effect, since no function has read it from its context" for name in unread]
     notes: list[str | _engine.Note] = [_engine.Note(text, _engine.NoteKind.UNUSED_BY_METHOD) for text in texts]
-    if stop_step < summary.steps and is_complete and not summary.reason:
+    if stop_step < summary["steps"] and is_complete and not summary["reason"]:
         notes.append(
             f"callbacks: the request to stop in step {stop_step} had no effect, since no evaluation came before "
             "the end; set run.evaluate_every_steps"

@@ -25,7 +25,6 @@
 #include "run/resume/numerics.h"
 #include "run/timing/what_if.h"
 #include "sim/results/file_access.h"
-#include "sim/results/notes.h"
 #include "sim/results/reader.h"
 #include "sim/results/repair.h"
 #include "sim/results/schema.h"
@@ -220,12 +219,6 @@ void bind_results(nb::module_& module) {
   module.def("axis_title", &axis_title, "column"_a);
   module.def("data_frame", &data_frame, "paths"_a, "values"_a, "over_seeds"_a);
   module.def("tabulate", &tabulated, "results"_a, "values"_a, "options"_a, "labels"_a, "warn"_a);
-  module.def(
-      "add_notes",
-      [](const std::string& path, const Texts& notes) {
-        add_notes(path, {notes.begin(), notes.end()});
-      },
-      "path"_a, "notes"_a);
   module.def(
       "notes", [](const std::string& path) { return texts_of(read_description(path).notes); },
       "path"_a);

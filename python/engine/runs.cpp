@@ -49,9 +49,25 @@ struct ResolvedRun {
   Given given;
 };
 
+// Returns how a run has ended, as entries of Result.summary.
+nb::dict summary_dict(const run::RunSummary& summary) {
+  nb::dict entries;
+  entries["status"] = std::string(to_string(summary.status));
+  entries["reason"] = summary.reason;
+  entries["nodes"] = summary.nodes;
+  entries["steps"] = summary.steps_done;
+  entries["simulated_seconds"] = summary.simulated_seconds;
+  entries["host_seconds"] = summary.host_seconds;
+  entries["samples_per_second"] = summary.samples_per_second;
+  entries["trajectory_hash"] = summary.trajectory_hash;
+  entries["was_reused"] = summary.nothing_to_do;
+  entries["output"] = summary.output;
+  return entries;
+}
+
 // A run of a sweep has a `marker` (stop_request.h), and the sweep has run its pilots.
-run::RunSummary execute_resolved(const ResolvedRun& resolved, run::RunOptions options,
-                                 Watcher watcher, const std::optional<std::string>& marker) try {
+nb::dict execute_resolved(const ResolvedRun& resolved, run::RunOptions options, Watcher watcher,
+                          const std::optional<std::string>& marker) try {
   const auto task = [&](const Scenario& one) {
     return task_of(one, resolved.given, options.device);
   };
@@ -74,7 +90,7 @@ run::RunSummary execute_resolved(const ResolvedRun& resolved, run::RunOptions op
   }
   if (PyErr_CheckSignals() != 0) throw nb::python_error();
   if (summary.status == results::Status::kComplete) options.notes->add_all(notes_on_rule(scenario));
-  return summary;
+  return summary_dict(summary);
 } catch (...) {
   // A pending KeyboardInterrupt would otherwise interrupt the caller's cleanup.
   if (PyErr_CheckSignals() != 0) throw nb::python_error();
@@ -170,43 +186,6 @@ void bind_run_options(nb::module_& module) {
       .def_rw("begin_from", &RunOptions::begin_from);
 }
 
-// Calls `visit` with the Python name and the member of each field that needs no conversion.
-void for_summary_fields(const auto& visit) {
-  using run::RunSummary;
-  visit("reason", &RunSummary::reason);
-  visit("output", &RunSummary::output);
-  visit("nodes", &RunSummary::nodes);
-  visit("steps", &RunSummary::steps_done);
-  visit("simulated_seconds", &RunSummary::simulated_seconds);
-  visit("host_seconds", &RunSummary::host_seconds);
-  visit("samples_per_second", &RunSummary::samples_per_second);
-  visit("trajectory_hash", &RunSummary::trajectory_hash);
-  visit("was_reused", &RunSummary::nothing_to_do);
-}
-
-// A summary can be pickled, since a launch may run in another process.
-void bind_run_summary(nb::module_& module) {
-  using run::RunSummary;
-  nb::class_<RunSummary> type(module, "RunSummary", "How a run has ended: run/options.h.");
-  type.def_prop_ro(
-      "status", [](const RunSummary& summary) { return std::string(to_string(summary.status)); });
-  for_summary_fields([&](const char* name, auto member) { type.def_ro(name, member); });
-  type.def("__getstate__", [](const RunSummary& summary) {
-    nb::dict state;
-    state["status"] = static_cast<int>(summary.status);
-    for_summary_fields([&](const char* name, auto member) { state[name] = summary.*member; });
-    return state;
-  });
-  type.def("__setstate__", [](RunSummary& place, const nb::dict& state) {
-    RunSummary summary;
-    summary.status = static_cast<results::Status>(nb::cast<int>(state["status"]));
-    for_summary_fields([&]<class T>(const char* name, T RunSummary::* member) {
-      summary.*member = nb::cast<T>(state[name]);
-    });
-    new (&place) RunSummary(std::move(summary));
-  });
-}
-
 void bind_forecast(nb::module_& module) {
   using run::Forecast;
   nb::class_<Forecast>(module, "Forecast", "What a run needs: run/forecast.h.")
@@ -256,7 +235,7 @@ void bind_resolved_run(nb::module_& module) {
            nb::sig("def execute(self, options: RunOptions, notes: Notes, *, "
                    "progress: collections.abc.Callable[[int, int], None] | None = None, "
                    "callbacks: consim._task.protocols.Callbacks | None = None, "
-                   "marker: str | None = None) -> RunSummary"))
+                   "marker: str | None = None) -> dict[str, typing.Any]"))
       .def("estimate", &estimate_resolved, "options"_a);
   bind_scenario_facts(type);
 }
@@ -297,7 +276,6 @@ void bind_runs(nb::module_& module) {
   bind_note_sink(module);
   bind_request(module);
   bind_run_options(module);
-  bind_run_summary(module);
   bind_forecast(module);
   bind_resolved_run(module);
   bind_scenario_keys(module);

@@ -46,8 +46,8 @@ class Boundary(unittest.TestCase):
         request = _engine.RunRequest(*_engine.named_text("quadratic-ring"), {"run.steps": 3})
         options = _engine.RunOptions(expected.path, overwrite=True)
         found = pickle.loads(pickle.dumps(_engine.ResolvedRun(request).execute(options, _engine.Notes(print))))
-        self.assertEqual((found.status, found.steps, found.output), ("complete", 3, expected.path))
-        self.assertEqual(found.trajectory_hash, expected.summary["trajectory_hash"])
+        self.assertEqual((found["status"], found["steps"], found["output"]), ("complete", 3, expected.path))
+        self.assertEqual(found["trajectory_hash"], expected.summary["trajectory_hash"])
 
 
 if __name__ == "__main__":

@@ -188,7 +188,9 @@ class StoredResults(unittest.TestCase):
     def test_notes_that_do_not_fit_are_announced(self):
         result = consim.run(QUADRATIC, output="a.h5")
         notes = [f"{i:03} " + 498 * "α" for i in range(70)]  # 1,001 bytes with the line break
-        _engine.add_notes("a.h5", notes + notes)
+        sink = _engine.Notes(lambda text: None)
+        sink.add_all(notes + notes)
+        sink.use_result("a.h5")
         self.assertEqual(result.notes, [*notes[: 65536 // 1001], "further notes didn't fit into the result file"])
 
 

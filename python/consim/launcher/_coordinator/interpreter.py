@@ -55,7 +55,7 @@ class _Pickled:
 
 def run(
     what: Mapping[str, Any], options: _engine.RunOptions, notes: _engine.Notes, marker: str | None
-) -> _engine.RunSummary:
+) -> dict[str, Any]:
     """Executes a run with the arguments of `runs.execute`. Ctrl-C stops it as if it were in this process."""
     import torch
 
@@ -82,9 +82,9 @@ def run(
         notes.mention(note)
     if isinstance(outcome, BaseException):
         raise outcome
-    summary: _engine.RunSummary = outcome
-    if not summary.was_reused:
-        notes.use_result(summary.output)
+    summary: dict[str, Any] = outcome
+    if not summary["was_reused"]:
+        notes.use_result(summary["output"])
     if function:
         function.returned.update(returned)
         notes.add(_NEW_PROCESS)
