@@ -4,11 +4,9 @@
 
 #include <string>
 
-#include "base/description/document.h"
 #include "python/engine/bindings.h"
 #include "python/engine/callback.h"
 #include "python/engine/given.h"
-#include "python/engine/values.h"
 #include "run/stored_model.h"
 
 namespace consim::python {
@@ -26,10 +24,7 @@ nb::dict evaluate_stored(const std::string& result, run::EvaluationOptions optio
   if (!custom.is_none())
     options.custom_samples = [&](const scenarios::Scenario& stored) {
       const nb::gil_scoped_acquire lock;
-      nb::dict params;
-      for (const auto& [name, text] : stored.params)
-        params[name.c_str()] = to_python(description::parse_value(text, {}).value());
-      const nb::object made = custom(params, shards(stored), stored.seed);
+      const nb::object made = custom(params_in(stored), shards(stored), stored.seed);
       given.task = made[0];
       given.runner = made[1];
       return nb::cast<std::int64_t>(made[2]);

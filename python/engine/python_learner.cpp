@@ -106,14 +106,6 @@ class PythonWorker final : public sim::LearnerWorker {
         statistics_(worker.attr("statistics")),
         sample_gradient_(worker.attr("sample_gradient")),
         hessian_product_(worker.attr("hessian_product")) {}
-  ~PythonWorker() override {
-    const nb::gil_scoped_acquire lock;
-    for (nb::object* method : {&gradient_, &evaluate_, &evaluate_all_, &translate_, &metrics_,
-                               &statistics_, &sample_gradient_, &hessian_product_})
-      method->reset();
-  }
-  PythonWorker(const PythonWorker&) = delete;
-  PythonWorker& operator=(const PythonWorker&) = delete;
 
   void end_early_if(sim::IsStopped is_stopped) override { is_stopped_ = std::move(is_stopped); }
   void choose_model(const sim::ModelChoice& choice) override { choice_ = choice; }
@@ -150,7 +142,7 @@ class PythonWorker final : public sim::LearnerWorker {
   // gets the sums of all, so that the host waits once.
   sim::WeightedScore evaluate_weighted(sim::Split split, std::int64_t part,
                                        sim::ConstRow parameters, sim::ConstRow buffers) override {
-    return score(split, part, {parameters, buffers, {}}, evaluate_all_.is_valid());
+    return score(split, part, {parameters, buffers, {}}, evaluate_all_->is_valid());
   }
   sim::WeightedScore evaluate_shard(sim::BatchPlace place, sim::ConstRow parameters,
                                     sim::ConstRow buffers) override {
@@ -187,14 +179,14 @@ class PythonWorker final : public sim::LearnerWorker {
   };
 
   template <class... Arguments>
-  nb::object invoke_method(const nb::object& method, const Rows& rows,
+  nb::object invoke_method(const HeldObject& method, const Rows& rows,
                            const Arguments&... arguments) const {
     const OutputArray out(rows.out), updated(rows.updated_buffers);
     const nb::object buffers = rows.buffers.size() > 0 ? array_of(rows.buffers) : updated.array();
     const nb::object choice = nb::make_tuple(choice_.node, choice_.client, choice_.steps,
                                              choice_.is_own, bytes_of(choice_.attributes));
     nb::object result =
-        call(method, nb::make_tuple(array_of(rows.parameters), buffers, out.array(), choice),
+        call(*method, nb::make_tuple(array_of(rows.parameters), buffers, out.array(), choice),
              arguments...);
     out.commit();
     updated.commit();
@@ -232,7 +224,7 @@ class PythonWorker final : public sim::LearnerWorker {
     if (joins && is_stopped_ && is_stopped_()) return {};  // the metrics may lack batches
     std::vector<double> metrics;
     if (split != sim::Split::kTrain && found.is_last && !learner_.metric_names().empty())
-      metrics = nb::cast<std::vector<double>>(call(metrics_, own_seed));
+      metrics = nb::cast<std::vector<double>>(call(*metrics_, own_seed));
     base::BleuCounts translations;
     if (const auto count = learner_.translated(part); split == sim::Split::kTest && count > 0)
       translations = learner_.compare_translations(
@@ -257,7 +249,7 @@ class PythonWorker final : public sim::LearnerWorker {
     return nb::cast<double>(step[0]);
   }
 
-  std::int64_t on_sample(const nb::object& method, std::int64_t part, const Rows& rows) {
+  std::int64_t on_sample(const HeldObject& method, std::int64_t part, const Rows& rows) {
     const auto samples = learner_.samples().gradient_samples(part);
     const nb::gil_scoped_acquire lock;
     return nb::cast<std::int64_t>(invoke_method(
@@ -266,9 +258,9 @@ class PythonWorker final : public sim::LearnerWorker {
 
   const PythonLearner& learner_;
   std::unique_ptr<MlpWithData> mlp_;  ///< null for other models
-  nb::object gradient_, evaluate_;
-  nb::object evaluate_all_;  ///< null on the CPU
-  nb::object translate_, metrics_, statistics_, sample_gradient_, hessian_product_;
+  HeldObject gradient_, evaluate_;
+  HeldObject evaluate_all_;  ///< null on the CPU
+  HeldObject translate_, metrics_, statistics_, sample_gradient_, hessian_product_;
   sim::IsStopped is_stopped_;
   sim::StepEffects effects_;
   sim::ModelChoice choice_;

@@ -325,27 +325,22 @@ class RuleAdapter final : public sim::Rule {
 
 PythonRule::PythonRule(nb::object instances)
     : instances_(std::move(instances)),
-      name_(nb::cast<std::string>(instances_.attr("rule").attr("_name")())),
-      is_protocol_(nb::cast<bool>(instances_.attr("is_protocol"))),
-      fixed_exchanges_(is_protocol_ || flag_of(instances_.attr("rule"), "fixed_exchanges") ||
-                       !instances_.attr("rule").attr("_override")("receive_all").is_none() ||
-                       nb::str("relay_sums").equal(instances_.attr("rule").attr("mixing"))),
-      decays_parameters_(flag_of(instances_.attr("rule"), "decays_parameters")) {}
-
-PythonRule::~PythonRule() {
-  const nb::gil_scoped_acquire lock;
-  instances_.reset();
-}
+      name_(nb::cast<std::string>(instances_->attr("rule").attr("_name")())),
+      is_protocol_(nb::cast<bool>(instances_->attr("is_protocol"))),
+      fixed_exchanges_(is_protocol_ || flag_of(instances_->attr("rule"), "fixed_exchanges") ||
+                       !instances_->attr("rule").attr("_override")("receive_all").is_none() ||
+                       nb::str("relay_sums").equal(instances_->attr("rule").attr("mixing"))),
+      decays_parameters_(flag_of(instances_->attr("rule"), "decays_parameters")) {}
 
 std::unique_ptr<const sim::Rule> PythonRule::make(sim::Variables& variables) const {
   const nb::gil_scoped_acquire lock;
-  if (is_protocol_) return make_protocol(instances_, variables, use_);
-  return std::make_unique<RuleAdapter>(instances_, variables, use_, scheduled_);
+  if (is_protocol_) return make_protocol(*instances_, variables, use_);
+  return std::make_unique<RuleAdapter>(*instances_, variables, use_, scheduled_);
 }
 
 std::optional<std::vector<int>> PythonRule::servers(int nodes) const {
   if (!is_protocol_) return {};
-  return nb::cast<std::vector<int>>(call(instances_.attr("rule").attr("_roles"), nodes)[0]);
+  return nb::cast<std::vector<int>>(call(instances_->attr("rule").attr("_roles"), nodes)[0]);
 }
 
 std::shared_ptr<const sim::AnyRule> PythonRule::scheduled(
@@ -354,9 +349,9 @@ std::shared_ptr<const sim::AnyRule> PythonRule::scheduled(
   if (is_protocol_) return nullptr;
   const nb::gil_scoped_acquire lock;
   sim::Variables variables;
-  auto found = RuleAdapter(instances_, variables, use_, scheduled_).ask(begin, end, step);
+  auto found = RuleAdapter(*instances_, variables, use_, scheduled_).ask(begin, end, step);
   if (!found) return nullptr;
-  const auto rule = std::make_shared<PythonRule>(instances_);
+  const auto rule = std::make_shared<PythonRule>(*instances_);
   rule->use_ = use_;
   rule->scheduled_ = std::move(found);
   return rule;

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "python/engine/callback.h"
 #include "python/engine/rule_bindings.h"
 #include "scenarios/config/scenario.h"
 #include "sim/algorithms/any_rule.h"
@@ -25,9 +26,6 @@ class PythonRule final : public sim::AnyRule {
  public:
   /// Each phase gets its own copy of the rule from `instances`. Requires the GIL.
   explicit PythonRule(nb::object instances);
-  ~PythonRule() override;
-  PythonRule(const PythonRule&) = delete;
-  PythonRule& operator=(const PythonRule&) = delete;
 
   std::string name() const override { return name_; }
   std::string doc() const override { return ""; }
@@ -48,7 +46,7 @@ class PythonRule final : public sim::AnyRule {
   const OptimizerUse& use() const { return *use_; }
 
  private:
-  nb::object instances_;
+  HeldObject instances_;
   std::string name_;
   bool is_protocol_, fixed_exchanges_, decays_parameters_;
   std::shared_ptr<OptimizerUse> use_ = std::make_shared<OptimizerUse>();
