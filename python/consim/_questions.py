@@ -9,10 +9,7 @@ from consim import runs
 from consim._output import _notes
 from consim.results import Result
 
-_OF_TRAINING = (
-    *("model", "loss", "step", "train", "test", "collate_fn", "local_test", "partition"),
-    *("optimizer", "scheduler", "metrics", "rule", "params"),
-)
+_OF_TRAINING = ("model", *runs.OF_MODEL, "rule", "params")
 
 
 def ask(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import dataclasses
 import numbers
 import os
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from consim import _engine, runs
 from consim._questions import ask
 from consim.results import Result
+from consim.tables import _numeric
 
 if TYPE_CHECKING:
     import pandas
@@ -88,9 +88,7 @@ def calibrate(
         except _engine.InputError as error:
             raise _engine.InputError(_with_row_labels(str(error), frame)) from None
     table = pandas.DataFrame([dict(one.split("=", 1) for one in overrides) for overrides, _, _ in found["rows"]])
-    for key in table:
-        with contextlib.suppress(ValueError):  # a column of text
-            table[key] = pandas.to_numeric(table[key])
+    table = _numeric(table, table.columns)
     times = [(seconds, seconds * (1 + difference), difference) for _, seconds, difference in found["rows"]]
     table[["measured_seconds", "simulated_seconds", "difference"]] = times
     values = {key: value for key, value, _ in found["keys"]}

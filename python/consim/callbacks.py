@@ -274,7 +274,8 @@ class Dispatcher:
 
     def __exit__(self, kind: Any, *error: object) -> None:
         is_interrupted = kind is KeyboardInterrupt or (kind is not None and _engine.signal_is_pending())
-        self._end(Status.INTERRUPTED.value if is_interrupted else self.status)
+        for callback in self._callbacks if self._has_started else ():
+            callback.on_end(Status.INTERRUPTED.value if is_interrupted else self.status)
 
     def on_start(self, evaluations: list[Row]) -> None:
         self._has_started, self._reason = True, ""
@@ -325,10 +326,6 @@ class Dispatcher:
             return copies.enter_context(self._model_of(*rows))
 
         return Nodes(_Snapshots(*fields), model_of)
-
-    def _end(self, status: str) -> None:
-        for callback in self._callbacks if self._has_started else ():
-            callback.on_end(status)
 
     def _check_stop(self, name: str, answer: Any, row: Row) -> None:
         is_flag = isinstance(answer, bool) or str(getattr(answer, "dtype", "")).endswith("bool")

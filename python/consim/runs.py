@@ -48,7 +48,7 @@ _MAX_WORKERS = 1024  # as for the command's --threads
 _OF_SCENARIO = ("is_script", "timing_only", "evaluates_local_models", "is_quadratic", "output_path")
 
 # The arguments that only a custom model can have.
-_OF_MODEL = (
+OF_MODEL = (
     "loss",
     "step",
     "train",
@@ -530,7 +530,7 @@ def _late_notes(call: Call, summary: Mapping[str, Any]) -> list[str | _engine.No
 def task_of(work: Work) -> Any:
     """Validates a custom model and what goes with it, and wraps them for the engine. Returns None without one."""
     if work.model is None:
-        if given := [name for name in _OF_MODEL if getattr(work, name) is not None]:
+        if given := [name for name in OF_MODEL if getattr(work, name) is not None]:
             raise _engine.InputError(f"model: missing; {given[0]} requires a custom model")
         return None
     from consim._task import given_task  # imports PyTorch, which other runs don't need

@@ -17,6 +17,7 @@ from consim import _engine
 from consim._data import collation
 from consim._output import step_values
 from consim._state import reach
+from consim._state.frozen import size_of
 from consim._state.replica import Replica
 from consim._torch.nested import as_containers, tensors_in
 from consim.context import keyword
@@ -157,16 +158,12 @@ def output_bytes(outputs: Any) -> int:
     saved = 0
     for node in pending:
         if type(node).__name__ == "LogSoftmaxBackward0":
-            saved += _bytes(node._saved_result)  # type: ignore[attr-defined]
+            saved += size_of(node._saved_result)  # type: ignore[attr-defined]
         else:
             following = {one for one, _ in node.next_functions if one is not None} - seen
             seen |= following
             pending += following
-    return max(saved, sum(map(_bytes, tensors)))
-
-
-def _bytes(tensor: Tensor) -> int:
-    return tensor.numel() * tensor.element_size()
+    return max(saved, sum(map(size_of, tensors)))
 
 
 def _part(value: Any, name: str, default: Any) -> Any:

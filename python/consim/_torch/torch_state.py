@@ -314,73 +314,48 @@ class _State:
 
     def __init__(self) -> None:
         self.lock, self.runs = threading.Lock(), 0
-        self.of_gpus: contextlib.ExitStack | None = None
-        self.before: Any = None
+        self._restoring = contextlib.ExitStack()  # closed when the last run ends
         self._exact_for: set[bool] = set()
 
     @contextlib.contextmanager
     def kept(self) -> Iterator[None]:
         """Configures the global state for a run, and restores it when the last concurrent run ends."""
+        import torch
+
         with self.lock:
             if self.runs == 0:
-                self.before = self._now()
+                self._restoring.callback(heap.release)
+                self._restoring.callback(heap.restore)
+                self._restoring.enter_context(generators_kept(_with_global([])))
+                self._restoring.enter_context(gpu_seeds.kept())
+                self._restoring.callback(torch.set_num_threads, torch.get_num_threads())
                 _generator_lock.states = None
                 heap.keep_freed_blocks()
                 heap.release()
             self.runs += 1
         try:
-            self._take_one_thread()
+            # The engine has its own threads, and a fork would wait forever for the parent's pool.
+            torch.set_num_threads(1)
             yield
         finally:
             with self.lock:
                 self.runs -= 1
                 if self.runs == 0:
-                    if self.of_gpus is not None:
-                        self.of_gpus.close()
-                        self.of_gpus = None
-                    self._restore(*self.before)
-                    heap.restore()
-                    heap.release()
+                    self._restoring.close()
 
     def make_deterministic(self, device: str = "cpu") -> None:
         """Makes GPUs and multithreaded kernels deterministic until the last run ends. Requires a `kept` block."""
         with self.lock:
-            self.of_gpus = self.of_gpus or contextlib.ExitStack()
             if (on_gpu := device.startswith("cuda")) not in self._exact_for:
                 self._exact_for.update([False, on_gpu])
-                self.of_gpus.enter_context(_exact(on_gpu))
-                self.of_gpus.callback(self._exact_for.clear)
+                self._restoring.enter_context(_exact(on_gpu))
+                self._restoring.callback(self._exact_for.clear)
 
     def allow_tf32(self) -> None:
         """Allows TF32 until the last run ends. Requires `make_deterministic`."""
         with self.lock:
-            assert self.of_gpus is not None
-            _set_cudnn_tf32(self.of_gpus, True)
-            _set_matmul_tf32(self.of_gpus, True)
-
-    def _take_one_thread(self) -> None:
-        """Limits PyTorch to one thread: the engine has its own, and a fork would wait forever for the parent's pool."""
-        import torch
-
-        torch.set_num_threads(1)
-
-    def _now(self) -> tuple[Any, ...]:
-        import numpy
-        import torch
-
-        on_gpus = contextlib.ExitStack()
-        on_gpus.enter_context(gpu_seeds.kept())
-        return torch.get_num_threads(), torch.get_rng_state(), on_gpus, random.getstate(), numpy.random.get_state()
-
-    def _restore(self, threads: int, state: Any, on_gpus: Any, of_python: Any, of_numpy: Any) -> None:
-        import numpy
-        import torch
-
-        torch.set_num_threads(threads)
-        torch.set_rng_state(state)
-        on_gpus.close()
-        random.setstate(of_python)
-        numpy.random.set_state(of_numpy)
+            _set_cudnn_tf32(self._restoring, True)
+            _set_matmul_tf32(self._restoring, True)
 
 
 state = _State()
