@@ -46,6 +46,7 @@
 #include "sim/learning/operations/private_state.h"
 #include "sim/learning/optimizers/optimizer.h"
 #include "sim/learning/schedules/plan.h"
+#include "sim/learning/schedules/stop_when.h"
 #include "topologies/spec.h"
 
 namespace consim::scenarios {

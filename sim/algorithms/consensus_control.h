@@ -39,6 +39,7 @@
 #include <vector>
 
 #include "sim/algorithms/mixing_rounds.h"
+#include "sim/learning/schedules/learning_rate.h"
 #include "sim/learning/schedules/measurement.h"
 #include "sim/learning/schedules/plan.h"
 

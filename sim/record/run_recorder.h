@@ -35,6 +35,7 @@
 #include "sim/kernel/engine.h"
 #include "sim/kernel/node_account.h"
 #include "sim/learning/schedules/plan.h"
+#include "sim/learning/schedules/stop_when.h"
 #include "sim/learning/swarm.h"
 #include "sim/results/rows.h"
 

@@ -20,6 +20,7 @@
 #include "sim/learning/optimizers/given.h"
 #include "sim/learning/optimizers/muon.h"
 #include "sim/learning/optimizers/sgd.h"
+#include "sim/learning/schedules/learning_rate.h"
 #include "sim/learning/schedules/plan.h"
 
 namespace consim::sim {

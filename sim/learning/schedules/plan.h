@@ -9,10 +9,6 @@
 
 #include <cstdint>
 
-// Programs that include this header may use the names of these two.
-#include "sim/learning/schedules/learning_rate.h"
-#include "sim/learning/schedules/stop_when.h"
-
 namespace consim::sim {
 
 /// When the nodes' local models are evaluated, in addition to the averaged model.

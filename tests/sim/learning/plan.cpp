@@ -1,7 +1,9 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "sim/learning/schedules/learning_rate.h"
 #include "sim/learning/schedules/plan.h"
+#include "sim/learning/schedules/stop_when.h"
 
 BOOST_AUTO_TEST_SUITE(plan)
 namespace {
