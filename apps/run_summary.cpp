@@ -82,19 +82,19 @@ Json to_json(const std::vector<PhaseSummary>& phases) {
     object["start"] = row.start;
     object["end"] = row.end;
     object["steps"] = phase.steps();
-    object["epochs"] = number(phase.epochs);
+    object["epochs"] = phase.epochs;
     object["algorithm"] = row.algorithm;
     object["topology"] = phase.topology;
     object["control"] = phase.control.empty() ? Json() : Json(phase.control);
-    object["target_distance"] = number(phase.target.value_or(results::kNone));
-    object["reference_distance"] = number(phase.reference_distance.value_or(results::kNone));
-    object["max_consensus_distance"] = number(row.max_consensus_distance);
-    object["max_consensus_distance_after_mixing"] = number(row.max_consensus_distance_after_mixing);
-    object["mean_rounds"] = number(row.mean_rounds);
+    object["target_distance"] = phase.target.value_or(results::kNone);
+    object["reference_distance"] = phase.reference_distance.value_or(results::kNone);
+    object["max_consensus_distance"] = row.max_consensus_distance;
+    object["max_consensus_distance_after_mixing"] = row.max_consensus_distance_after_mixing;
+    object["mean_rounds"] = row.mean_rounds;
     object["distance_tests"] = count(row.distance_tests);
     object["bytes_sent"] = count(row.bytes_sent);
-    object["simulated_seconds"] = number(row.simulated_seconds);
-    object["test_accuracy"] = number(row.test_accuracy);
+    object["simulated_seconds"] = row.simulated_seconds;
+    object["test_accuracy"] = row.test_accuracy;
     list.push_back(object);
   }
   return list;
@@ -105,8 +105,8 @@ Json to_json(const results::Unreached& unreached) {
   Json object;
   object["step"] = unreached.step;
   object["rounds"] = unreached.rounds;
-  object["distance"] = number(unreached.distance);
-  object["target"] = number(unreached.target);
+  object["distance"] = unreached.distance;
+  object["target"] = unreached.target;
   return object;
 }
 
@@ -218,7 +218,7 @@ Json scores(const results::EvaluationRow& row) {
     if (const auto* member = std::get_if<double results::EvaluationRow::*>(&column.member);
         member != nullptr && column.name != "epoch" && column.name != "round" &&
         column.name != "simulated_time")
-      object[std::string(column.name)] = number(row.*(*member));
+      object[std::string(column.name)] = row.*(*member);
   return object;
 }
 
@@ -231,19 +231,19 @@ Json to_json(const run::RunSummary& s) {
   object["nodes"] = s.nodes;
   object["steps_done"] = s.steps_done;
   object["steps_planned"] = s.steps_planned;
-  object["simulated_seconds"] = number(s.simulated_seconds);
-  object["host_seconds"] = number(s.host_seconds);
-  object["branched_seconds"] = s.branched_seconds ? number(*s.branched_seconds) : Json();
-  object["samples_per_second"] = number(s.samples_per_second);
+  object["simulated_seconds"] = s.simulated_seconds;
+  object["host_seconds"] = s.host_seconds;
+  object["branched_seconds"] = s.branched_seconds ? Json(*s.branched_seconds) : Json();
+  object["samples_per_second"] = s.samples_per_second;
   object["events"] = s.events ? Json(*s.events) : Json();
   object["messages"] = s.messages ? Json(*s.messages) : Json();
   object["trajectory_hash"] = hash_text(s.trajectory_hash);
   const results::StepRow step = s.last_step.value_or(results::StepRow{});
-  object["consensus_distance"] = number(step.consensus_distance);
-  object["max_consensus_distance"] = number(step.max_consensus_distance);
-  object["largest_consensus_distance"] = number(largest_distance(s.phases));
+  object["consensus_distance"] = step.consensus_distance;
+  object["max_consensus_distance"] = step.max_consensus_distance;
+  object["largest_consensus_distance"] = largest_distance(s.phases);
   object["bytes_sent"] = step.bytes_sent;
-  object["batch_train_loss"] = number(step.train_loss);
+  object["batch_train_loss"] = step.train_loss;
   object.update(scores(s.last_evaluation.value_or(results::EvaluationRow{})));
   object["phases"] = to_json(s.phases);
   object["unreached"] = to_json(s.unreached);

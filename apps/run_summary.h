@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "apps/terminal/json.h"
+#include "apps/terminal/print.h"
 #include "base/errors.h"
 #include "run/execute.h"
 #include "run/inputs/phase_summary.h"

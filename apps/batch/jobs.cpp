@@ -31,12 +31,12 @@ Json to_json(const PointReport& point) {
   object["reason"] = point.state.reason;
   object["action"] = to_string(point.action);
   object["steps_done"] = point.state.totals.steps_done;
-  object["simulated_seconds"] = number(point.state.totals.simulated_seconds);
-  object["host_seconds"] = number(point.state.totals.host_seconds);
-  object["wall_seconds"] = number(point.times.wall_seconds);
+  object["simulated_seconds"] = point.state.totals.simulated_seconds;
+  object["host_seconds"] = point.state.totals.host_seconds;
+  object["wall_seconds"] = point.times.wall_seconds;
   object["trunk"] = point.begins_as.empty() ? Json(nullptr) : Json(point.begins_as);
   object["trunk_phase"] = point.begins_as.empty() ? Json(nullptr) : Json(point.shared_phase);
-  object["saved_seconds"] = number(point.times.saved_seconds);
+  object["saved_seconds"] = point.times.saved_seconds;
   Json pilots = Json::array();
   for (const run::PilotReport& pilot : point.pilots)
     pilots.push_back({{"phase", pilot.phase},

@@ -14,7 +14,7 @@
 
 #include "apps/batch/run_batch.h"
 #include "apps/command.h"
-#include "apps/terminal/json.h"
+#include "apps/terminal/print.h"
 #include "run/batch/sweep_notes.h"
 
 namespace consim::apps {

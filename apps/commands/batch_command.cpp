@@ -10,7 +10,6 @@
 #include "apps/batch/run_batch.h"
 #include "apps/command.h"
 #include "apps/own_share.h"
-#include "apps/terminal/json.h"
 #include "apps/terminal/print.h"
 #include "apps/terminal/progress.h"
 #include "base/joined.h"
@@ -46,10 +45,10 @@ struct BatchCommandOptions {
 Json to_json(const Points& points, const BatchReport& report) {
   Json object = points_json(points);
   object["jobs"] = report.jobs;
-  object["wall_seconds"] = number(report.wall_seconds);
-  object["run_seconds"] = number(report.child_seconds);
-  object["saved_seconds"] = number(report.saved_seconds);
-  object["overhead"] = report.child_seconds > 0 ? number(report.overhead()) : Json(nullptr);
+  object["wall_seconds"] = report.wall_seconds;
+  object["run_seconds"] = report.child_seconds;
+  object["saved_seconds"] = report.saved_seconds;
+  object["overhead"] = report.child_seconds > 0 ? Json(report.overhead()) : Json(nullptr);
   object["signal"] = report.signal;
   return object;
 }

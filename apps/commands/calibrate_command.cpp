@@ -60,12 +60,11 @@ std::string key_table(const std::vector<run::FittedKey>& keys) {
 
 Json calibration_json(const run::Calibration& found) {
   Json result{
-      {"values", Json::object()}, {"errors", Json::object()}, {"differences", Json::array()}};
+      {"values", Json::object()}, {"errors", Json::object()}, {"differences", found.differences}};
   for (const run::FittedKey& one : found.keys) {
     result["values"][one.key] = one.fitted;
-    result["errors"][one.key] = number(one.error);
+    result["errors"][one.key] = one.error;
   }
-  for (const double one : found.differences) result["differences"].push_back(number(one));
   return result;
 }
 

@@ -27,7 +27,7 @@ int evaluate_result(const EvaluateOptions& options) {
   const auto [step, values] = run::evaluate_stored_model(options.result, options.evaluation);
   if (options.json) {
     Json object = {{"result", options.result}, {"step", step}};
-    for (const auto& [name, value] : values) object[name] = number(value);
+    for (const auto& [name, value] : values) object[name] = value;
     print_json(object);
     return kDone;
   }

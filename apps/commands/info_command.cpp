@@ -96,15 +96,7 @@ std::string summary_text(const ResultFile& file, const Scenario& scenario) {
 
 struct AttributeJson {
   Json operator()(std::monostate) const { return nullptr; }
-  Json operator()(bool value) const { return value; }
-  Json operator()(std::int64_t value) const { return value; }
-  Json operator()(double value) const { return number(value); }
-  Json operator()(const std::string& value) const { return value; }
-  Json operator()(const std::vector<double>& values) const {
-    Json list = Json::array();
-    for (const double value : values) list.push_back(number(value));
-    return list;
-  }
+  Json operator()(const auto& value) const { return value; }
 };
 
 Json last_rows(const ResultFile& file) {
@@ -112,10 +104,10 @@ Json last_rows(const ResultFile& file) {
   if (!file.steps.empty()) {
     const results::StepRow& row = file.steps.back();
     object["step"] = row.step;
-    object["epoch"] = number(row.epoch);
-    object["train_loss"] = number(row.train_loss);
-    object["consensus_distance"] = number(row.consensus_distance);
-    object["max_consensus_distance"] = number(row.max_consensus_distance);
+    object["epoch"] = row.epoch;
+    object["train_loss"] = row.train_loss;
+    object["consensus_distance"] = row.consensus_distance;
+    object["max_consensus_distance"] = row.max_consensus_distance;
     object["bytes_sent"] = row.bytes_sent;
   }
   if (!file.evaluations.empty()) {
@@ -128,7 +120,7 @@ Json last_rows(const ResultFile& file) {
   for (const analysis::Quantity& metric : analysis::metric_quantities({&file})) {
     const std::string name = base::printable(metric.name);
     object[object.contains(name) ? "logged[" + name + "]" : name] =
-        number(quantity_of(file, metric).value_or(results::kNone));
+        quantity_of(file, metric).value_or(results::kNone);
   }
   return object;
 }
@@ -154,16 +146,16 @@ Json to_json(const ResultFile& file, const Phases& phases) {
   object["script_notes"] = summary.attributes.script_notes;
   object["continued_by"] = summary.attributes.continued_by;
   object["steps_done"] = summary.totals.steps_done;
-  object["simulated_seconds"] = number(summary.totals.simulated_seconds);
-  object["host_seconds"] = number(summary.totals.host_seconds);
+  object["simulated_seconds"] = summary.totals.simulated_seconds;
+  object["host_seconds"] = summary.totals.host_seconds;
   object["trajectory_hash"] = fmt::format("{:016x}", summary.totals.trajectory_hash);
   object["step_rows"] = file.steps.size();
   object["evaluation_rows"] = file.evaluations.size();
   object["parameters"] = file.work.parameters;
   object["message_bytes"] = file.work.message_bytes;
-  object["flops_per_step"] = number(file.work.per_step.flops);
+  object["flops_per_step"] = file.work.per_step.flops;
   object["last"] = last_rows(file);
-  object["largest_consensus_distance"] = number(largest_distance(phases));
+  object["largest_consensus_distance"] = largest_distance(phases);
   object["unreached"] = apps::to_json(summary.unreached);
   Json topology = Json::object();
   for (const results::Attribute& attribute : file.topology.attributes)
@@ -187,7 +179,8 @@ void add_lines(std::vector<Line>& lines, const std::string& key, const Json& val
     return;
   }
   const std::string text = value.is_string() ? value.get<std::string>() : value.dump();
-  if (!value.is_null() && !text.empty()) lines.emplace_back(key, text);
+  const bool is_missing = value.is_string() ? text.empty() : text == "null";
+  if (!is_missing) lines.emplace_back(key, text);
 }
 
 void print_values(const Json& object) {

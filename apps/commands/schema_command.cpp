@@ -1,7 +1,6 @@
 #include <variant>
 
 #include "apps/command.h"
-#include "apps/terminal/json.h"
 #include "apps/terminal/print.h"
 #include "scenarios/loading/key_docs.h"
 

@@ -13,7 +13,6 @@
 #include "apps/command.h"
 #include "apps/one_network.h"
 #include "apps/run_summary.h"
-#include "apps/terminal/json.h"
 #include "apps/terminal/print.h"
 #include "apps/write_file.h"
 #include "base/printable.h"
@@ -29,25 +28,19 @@ namespace {
 
 // Conversion of a topology report to the documented JSON format.
 
-Json value_of(double value) { return number(value); }
-Json value_of(bool value) { return value; }
-Json value_of(std::int64_t value) { return value; }
-Json value_of(const std::string& value) { return value; }
+template <class T>
+Json value_of(const T& value) {
+  return value;
+}
 
 // Writes real numbers for a symmetric W, otherwise [re, im] pairs.
 Json value_of(const topologies::Eigenvalues& eigenvalues) {
   Json list = Json::array();
   for (const auto& value : eigenvalues.values)
     if (eigenvalues.real)
-      list.push_back(number(value.real()));
+      list.push_back(value.real());
     else
-      list.push_back({number(value.real()), number(value.imag())});
-  return list;
-}
-
-Json value_of(const std::vector<double>& values) {
-  Json list = Json::array();
-  for (const double value : values) list.push_back(number(value));
+      list.push_back({value.real(), value.imag()});
   return list;
 }
 
@@ -79,7 +72,7 @@ Json topology_json(const topologies::TopologyReport& report, const analysis::Gos
   object["message_bytes"] = cost.message.count;
   object["bytes_per_step"] =
       analysis::bytes_per_round(report, cost) * static_cast<double>(cost.rounds_per_step);
-  object["round_seconds"] = number(analysis::round_seconds(report, cost));
+  object["round_seconds"] = analysis::round_seconds(report, cost);
   object["local_step_seconds"] = base::seconds(cost.local_step);
   object["gossip_rounds"] = cost.rounds_per_step;
   object["fraction"] = fraction;
@@ -329,10 +322,10 @@ Json ranking_json(const std::vector<run::RankedGraph>& graphs, double fraction) 
   Json list = Json::array();
   for (const run::RankedGraph& graph : graphs)
     list.push_back({{"topology", graph.name},
-                    {"gap", number(graph.gap)},
+                    {"gap", graph.gap},
                     {"steps", graph.steps == 0 ? Json() : Json(graph.steps)},
-                    {"seconds", number(graph.seconds)},
-                    {"best_seconds", number(graph.best_seconds)},
+                    {"seconds", graph.seconds},
+                    {"best_seconds", graph.best_seconds},
                     {"hosts", graph.hosts.empty() ? Json() : Json(graph.hosts)},
                     {"extrapolated", graph.is_extrapolated},
                     {"collective", graph.collective.empty() ? Json() : Json(graph.collective)},

@@ -7,13 +7,15 @@
 #pragma once
 
 #include <cstdio>
+#include <nlohmann/json.hpp>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "apps/terminal/json.h"
-
 namespace consim::apps {
+
+/// Missing and non-finite values are written as null.
+using Json = nlohmann::ordered_json;
 
 /// Prints whole lines. The caller must escape any embedded names that could contain a newline.
 void print_text(std::string_view lines, std::FILE* to = stdout);
