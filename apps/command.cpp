@@ -29,17 +29,21 @@ void add_device_option(CLI::App& app, std::string& device) {
       ->capture_default_str();
 }
 
+void add_label_option(CLI::App& app, std::vector<std::string>& names) {
+  add_repeated_option(
+      app, "--label", names,
+      "rename a row, curve or column: --label 'dsgd=D-SGD'; repeatable, and also sets "
+      "their order");
+}
+
 void add_sweep_options(CLI::App& app, std::vector<std::string>& overrides,
                        std::vector<std::string>& only) {
-  app.add_option("--set", overrides,
-                 "override a key in all points, such as --set run.epochs=1 (not a sweep axis)")
-      ->allow_extra_args(false)
-      ->take_all();
-  app.add_option("--only", only,
-                 "select the points whose names contain these parts, and their dependencies: "
-                 "--only controlled,seed=1; repeatable")
-      ->allow_extra_args(false)
-      ->take_all();
+  add_repeated_option(
+      app, "--set", overrides,
+      "override a key in all points, such as --set run.epochs=1 (not a sweep axis)");
+  add_repeated_option(app, "--only", only,
+                      "select the points whose names contain these parts, and their dependencies: "
+                      "--only controlled,seed=1; repeatable");
 }
 
 std::string device_of_process(const std::string& device, std::size_t number) {

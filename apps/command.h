@@ -24,10 +24,17 @@ struct Command {
 [[noreturn]] void reject_option(const std::string& option, std::string what, std::string allowed,
                                 std::string suggestion = "");
 
+/// Adds an option that takes one argument, and may be given several times.
+CLI::Option* add_repeated_option(CLI::App& app, const char* name, auto& values, const char* help) {
+  return app.add_option(name, values, help)->allow_extra_args(false)->take_all();
+}
+
 /// Adds --device, which selects the host CPU or GPU that trains the models.
 void add_device_option(CLI::App& app, std::string& device);
 /// Adds --threads.
 void add_threads_option(CLI::App& app, int& threads);
+/// Adds --label, for the commands that compare results.
+void add_label_option(CLI::App& app, std::vector<std::string>& names);
 
 /// Adds --set and --only, which modify and select the points of a sweep.
 void add_sweep_options(CLI::App& app, std::vector<std::string>& overrides,

@@ -1,7 +1,6 @@
 #include "apps/ranks.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <array>
 #include <cstdlib>
@@ -12,6 +11,7 @@
 #include "apps/command.h"
 #include "base/errors.h"
 #include "models/module_file.h"
+#include "run/result_header.h"
 #include "scenarios/loading/load.h"
 #include "sim/learning/learner/remote_worker.h"
 
@@ -53,12 +53,6 @@ bool was_started_with_others() {
     if (const char* count = std::getenv(name); count != nullptr && std::atoi(count) > 1)
       return true;
   return false;
-}
-
-std::string machine() {
-  std::array<char, 256> name{};
-  gethostname(name.data(), name.size() - 1);
-  return name.data();
 }
 
 }  // namespace
@@ -113,12 +107,12 @@ void Ranks::serve(int threads, const std::string& device) {
       learner = run::make_task(scenarios::parse_scenario(text, {}), here).learner;
     } catch (const std::exception& error) {
       leader.send_value(Answer{});
-      leader.send_text(machine());
+      leader.send_text(run::host_name());
       leader.send_text(error.what());
       continue;
     }
     leader.send_value(Answer{threads, learner->fingerprint()});
-    leader.send_text(machine());
+    leader.send_text(run::host_name());
     std::vector<std::jthread> workers;
     for (int thread = 1; thread <= threads; ++thread)
       workers.emplace_back([&, thread] {

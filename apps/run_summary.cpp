@@ -12,6 +12,7 @@
 #include "base/errors.h"
 #include "base/printable.h"
 #include "base/quantity.h"
+#include "run/inputs/scenario_source.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/loading/stored.h"
 #include "sim/results/reader.h"
@@ -123,9 +124,7 @@ std::string status_text(const run::RunSummary& summary) {
   return summary.nothing_to_do ? status + " already; nothing to do" : status;
 }
 
-std::string percent(double fraction) {
-  return std::isfinite(fraction) ? fmt::format("{:.2f} %", 100 * fraction) : "not available";
-}
+std::string percent(double fraction) { return fmt::format("{:.2f} %", 100 * fraction); }
 
 // Returns a suffix such as " (1:02:05)", or "" below one minute.
 std::string in_minutes(double seconds) {
@@ -167,9 +166,9 @@ std::string describe(const run::RunSummary& s) {
   std::string text = fmt::format("result             {}\nstatus             {}\n",
                                  base::printable(s.output.string()), status_text(s));
   if (!s.reason.empty()) text += fmt::format("reason             {}\n", base::printable(s.reason));
-  text += fmt::format("steps              {}{} on {} {}\n", s.steps_done,
-                      s.steps_planned > 0 ? fmt::format(" of {}", s.steps_planned) : "", s.nodes,
-                      s.nodes == 1 ? "node" : "nodes");
+  text += fmt::format("steps              {}{} on {}\n", s.steps_done,
+                      s.steps_planned > 0 ? fmt::format(" of {}", s.steps_planned) : "",
+                      analysis::count_text(s.nodes, "node"));
   text += fmt::format("simulated          {:.6g} s{}\n", s.simulated_seconds,
                       in_minutes(s.simulated_seconds));
   text +=
@@ -269,8 +268,7 @@ scenarios::Scenario load_any(const std::string& file, const std::vector<std::str
                              bool quiet) {
   std::vector<std::string> notes;
   // The notice on code ignores --quiet.
-  scenarios::Scenario scenario = run::load_any(
-      file, overrides, notes, [](const std::string& notice) { print_notes({notice}); });
+  scenarios::Scenario scenario = run::load_any(file, overrides, notes, print_one_note);
   if (!quiet) print_notes(notes);
   return scenario;
 }
@@ -278,19 +276,8 @@ scenarios::Scenario load_any(const std::string& file, const std::vector<std::str
 std::vector<base::Problem> located_in_scenario(const std::vector<base::Problem>& problems,
                                                const std::string& file,
                                                const std::vector<std::string>& overrides) {
-  if (is_result_file(file)) return problems;
+  if (run::is_result_file(file)) return problems;
   return scenarios::locate(problems, file, overrides);
-}
-
-scenarios::Scenario load_runnable(const std::string& file,
-                                  const std::vector<std::string>& overrides,
-                                  const std::string& output, bool quiet) {
-  if (is_result_file(file) && output.empty())
-    throw base::InputError(
-        base::Problem{.file = file,
-                      .what = "to run the scenario of a result file again, choose another output",
-                      .allowed = "use -o FILE"});
-  return load_any(file, overrides, quiet);
 }
 
 }  // namespace consim::apps

@@ -11,7 +11,6 @@
 #include "base/errors.h"
 #include "run/execute.h"
 #include "run/inputs/phase_summary.h"
-#include "run/inputs/scenario_source.h"
 #include "run/with_pilots.h"
 #include "scenarios/config/scenario.h"
 #include "sim/results/reader.h"
@@ -49,8 +48,6 @@ std::string describe(const run::RunSummary& summary);
 Json to_json(const run::RunSummary& summary);
 Json to_json(const run::Outcome& outcome);
 
-using run::is_result_file;
-
 /// Calls run::load_any(), and prints its notes unless `quiet`.
 scenarios::Scenario load_any(const std::string& file, const std::vector<std::string>& overrides,
                              bool quiet = false);
@@ -59,10 +56,5 @@ scenarios::Scenario load_any(const std::string& file, const std::vector<std::str
 std::vector<base::Problem> located_in_scenario(const std::vector<base::Problem>& problems,
                                                const std::string& file,
                                                const std::vector<std::string>& overrides);
-
-/// Like load_any(), but requires an explicit output when the scenario comes from a result file.
-scenarios::Scenario load_runnable(const std::string& file,
-                                  const std::vector<std::string>& overrides,
-                                  const std::string& output, bool quiet);
 
 }  // namespace consim::apps

@@ -34,14 +34,9 @@ constexpr topologies::DenseLimits kSpectrumLimits{.symmetric = 2048, .general = 
 // Larger spectra would delay the start of the run; `consim topology` handles any size.
 constexpr int kMaxNodesForSpectrum = 20'000;
 
-results::AttributeValue attribute_value(bool value) { return value; }
-results::AttributeValue attribute_value(std::int64_t value) { return value; }
-results::AttributeValue attribute_value(double value) { return value; }
-results::AttributeValue attribute_value(const std::string& value) { return value; }
-
 template <class T>
 void add(std::vector<results::Attribute>& attributes, const std::string& name, const T& value) {
-  attributes.push_back({name, attribute_value(value)});
+  attributes.push_back({name, value});
 }
 
 template <class T>
@@ -139,13 +134,13 @@ results::SamplesRecord samples_record(const sim::SamplesOfNodes& partition, int 
   return record;
 }
 
+}  // namespace
+
 std::string host_name() {
   std::array<char, 256> name{};
   gethostname(name.data(), name.size() - 1);
   return name.data();
 }
-
-}  // namespace
 
 std::int64_t average_nanoseconds(const sim::Cluster& cluster) {
   try {

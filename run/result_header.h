@@ -4,6 +4,7 @@
 
 #include <filesystem>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "run/assembly/assemble.h"
@@ -16,6 +17,9 @@
 #include "sim/record/writer.h"
 
 namespace consim::run {
+
+/// Returns the name of this machine.
+std::string host_name();
 
 /// Returns the time of one exact average of the models, or −1 if a run may not model one so long.
 std::int64_t average_nanoseconds(const sim::Cluster& cluster);

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "analysis/aligned_text.h"
+#include "analysis/new_file.h"
 #include "apps/command.h"
 #include "apps/terminal/print.h"
-#include "apps/write_file.h"
 #include "run/inputs/scenario_source.h"
 #include "run/timing/calibration.h"
 #include "scenarios/loading/load.h"
@@ -69,8 +69,7 @@ Json calibration_json(const run::Calibration& found) {
 }
 
 int calibrate(const CalibrateOptions& options) {
-  const scenarios::NamedText source =
-      run::read_any(options.scenario, [](const std::string& notice) { print_notes({notice}); });
+  const scenarios::NamedText source = run::read_any(options.scenario, print_one_note);
   const auto with = [&](const std::vector<std::string>& more) {
     std::vector<std::string> all = options.overrides;
     all.insert(all.end(), more.begin(), more.end());
@@ -95,7 +94,8 @@ int calibrate(const CalibrateOptions& options) {
   const run::Calibration found = run::calibrate(
       scenario, measured,
       {.keys = options.keys, .keys_name = "--fit", .file = options.scenario, .load = load});
-  if (!options.output.empty()) write_file(options.output, found.scenario, options.overwrite);
+  if (!options.output.empty())
+    analysis::write_file(options.output, found.scenario, options.overwrite);
   if (options.json)
     print_json(calibration_json(found));
   else
@@ -117,12 +117,8 @@ Command calibrate_command(CLI::App& program) {
                   "output of all_reduce_perf from nccl-tests")
       ->required();
   CLI::Option* fit =
-      app->add_option("--fit", options->keys, "a key of [cluster] to fit; repeatable")
-          ->allow_extra_args(false)
-          ->take_all();
-  app->add_option("--set", options->overrides, "override a key: --set topology.nodes=8")
-      ->allow_extra_args(false)
-      ->take_all();
+      add_repeated_option(*app, "--fit", options->keys, "a key of [cluster] to fit; repeatable");
+  add_repeated_option(*app, "--set", options->overrides, "override a key: --set topology.nodes=8");
   app->add_option("-o,--output", options->output, "write the scenario with the fitted values here")
       ->needs(fit);
   app->add_flag("--overwrite", options->overwrite, "replace an existing output");

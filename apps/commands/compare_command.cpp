@@ -16,6 +16,7 @@
 #include "run/compare/comparison.h"
 #include "run/compare/search.h"
 #include "run/forecast.h"
+#include "run/inputs/scenario_source.h"
 
 namespace consim::apps {
 namespace {
@@ -67,7 +68,7 @@ int print_comparison_cost(const run::ComparisonDesign& design, const CompareOpti
 
 int run_comparison(const CompareOptions& options) try {
   keep_modules();
-  if (is_result_file(options.scenario))
+  if (run::is_result_file(options.scenario))
     base::refuse_file(options.scenario, "is a result, not a scenario",
                       "pass the scenario's TOML file, or compare results with consim table");
   const run::ComparisonDesign design = design_comparison(
@@ -100,7 +101,7 @@ int run_comparison(const CompareOptions& options) try {
 
 void add_comparison_options(CLI::App& app, run::ComparisonOptions& question) {
   const auto add_list = [&](const char* name, auto& values, const char* help) {
-    app.add_option(name, values, help)->delimiter(',')->allow_extra_args(false)->take_all();
+    add_repeated_option(app, name, values, help)->delimiter(',');
   };
   app.add_option("--baseline", question.baseline, "method that sets the target (default: ddp)");
   app.add_option(
@@ -131,10 +132,8 @@ Command compare_command(CLI::App& program) {
       ->required();
   app->add_option("-o,--output-dir", options->folder, "folder for the results and the answer")
       ->required();
-  app->add_option("--set", options->overrides,
-                  "override a key in all methods: key=value; repeatable")
-      ->allow_extra_args(false)
-      ->take_all();
+  add_repeated_option(*app, "--set", options->overrides,
+                      "override a key in all methods: key=value; repeatable");
   add_comparison_options(*app, options->question);
   add_job_options(*app, options->work);
   app->add_flag("--dry-run", options->dry_run, "print the cost without running anything");

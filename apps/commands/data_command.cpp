@@ -57,10 +57,8 @@ Set find_set(const std::string& name) {
   if (found != sets.end()) return *found;
   std::vector<std::string> names;
   for (const Set& set : sets) names.push_back(set.name);
-  throw base::InputError({.key = name,
-                          .what = "no such dataset",
-                          .allowed = fmt::format("expected {}", base::joined(names, ", ")),
-                          .suggestion = base::nearest(name, names)});
+  reject_option(name, "no such dataset", fmt::format("expected {}", base::joined(names, ", ")),
+                base::nearest(name, names));
 }
 
 std::int64_t size_of(const Published& set) {

@@ -2,7 +2,6 @@
 #include <string>
 
 #include "apps/command.h"
-#include "apps/label_option.h"
 #include "apps/terminal/print.h"
 #include "run/results/run_diff.h"
 

@@ -187,7 +187,7 @@ int estimate(const EstimateOptions& options) {
   std::size_t width = 4;
   for (const Kind& kind : kinds) width = std::max(width, base::printable(kind.name).size());
   LiveText live;
-  run::NoteSink notes([](const std::string& note) { print_notes({note}); });
+  run::NoteSink notes(print_one_note);
   for (Kind& kind : kinds) {
     g_stop_trial = g_trial_signal != 0;
     if (isatty(STDERR_FILENO) == 1)

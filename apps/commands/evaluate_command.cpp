@@ -17,9 +17,7 @@ namespace {
 struct EvaluateOptions {
   std::string result;
   run::EvaluationOptions evaluation = {
-      .threads = base::usable_cores(), .device = "auto", .note = [](const std::string& text) {
-        print_notes({text});
-      }};
+      .threads = base::usable_cores(), .device = "auto", .note = print_one_note};
   bool json = false;
 };
 

@@ -6,7 +6,6 @@
 
 #include "analysis/aligned_text.h"
 #include "apps/command.h"
-#include "apps/label_option.h"
 #include "apps/terminal/print.h"
 #include "base/joined.h"
 #include "run/results/exports.h"

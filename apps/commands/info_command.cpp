@@ -170,9 +170,7 @@ constexpr std::pair<const char*, const char*> kHeadings[] = {{"name", "name"},
                                                              {"model", "workload.model"},
                                                              {"algorithm", "algorithm.kind"}};
 
-using Line = std::pair<std::string, std::string>;
-
-void add_lines(std::vector<Line>& lines, const std::string& key, const Json& value) {
+void add_lines(NamedLines& lines, const std::string& key, const Json& value) {
   if (value.is_object()) {
     for (const auto& [name, part] : value.items())
       add_lines(lines, fmt::format("{}.{}", key, name), part);
@@ -184,11 +182,9 @@ void add_lines(std::vector<Line>& lines, const std::string& key, const Json& val
 }
 
 void print_values(const Json& object) {
-  std::vector<Line> lines;
+  NamedLines lines;
   for (const auto& [key, value] : object.items()) add_lines(lines, key, value);
-  std::size_t width = 0;
-  for (const auto& [key, text] : lines) width = std::max(width, key.size());
-  for (const auto& [key, text] : lines) print_line(fmt::format("{:<{}}  {}", key, width, text));
+  print_columns(lines);
 }
 
 }  // namespace

@@ -5,10 +5,10 @@
 #include <memory>
 #include <sstream>
 
+#include "analysis/new_file.h"
 #include "apps/command.h"
 #include "apps/notebook.h"
 #include "apps/terminal/print.h"
-#include "apps/write_file.h"
 #include "base/errors.h"
 #include "base/joined.h"
 #include "scenarios/loading/examples.h"
@@ -91,7 +91,7 @@ void require_new(const fs::path& file) {
 
 int write_notebook(const fs::path& file) {
   require_new(file);
-  write_file(file.string(), std::string(embedded_notebooks().front().text), false);
+  analysis::write_file(file.string(), std::string(embedded_notebooks().front().text), false);
   print_line(fmt::format("{}  a notebook that introduces the Python package", file.string()));
   return kDone;
 }
@@ -101,7 +101,7 @@ int init(const std::string& path, const std::string& name) {
   if (file.extension() == ".ipynb") return write_notebook(file);
   const std::vector<NewFile> files = files_of(name, file);
   for (const NewFile& one : files) require_new(one.path);
-  for (const NewFile& one : files) write_file(one.path.string(), one.text, false);
+  for (const NewFile& one : files) analysis::write_file(one.path.string(), one.text, false);
   const bool is_sweep = files.size() > 1;
   print_line(fmt::format("{}  {}", file.string(),
                          is_sweep ? "a sweep, with its base scenario next to it" : "a scenario"));

@@ -127,9 +127,7 @@ Command launch_command(CLI::App& program, const std::vector<std::string>& script
       ->required();
   app->add_option("script")->description(
       "Python script, or -m MODULE; it gets all later arguments, with {rank} replaced");
-  app->add_option("--set", options->overrides, "override a key: --set topology.nodes=8")
-      ->allow_extra_args(false)
-      ->take_all();
+  add_repeated_option(*app, "--set", options->overrides, "override a key: --set topology.nodes=8");
   app->add_option("-o,--output", options->output, "result file (HDF5)");
   app->add_flag("--overwrite", options->overwrite, "replace an existing result file");
   app->add_flag("--json", options->json,

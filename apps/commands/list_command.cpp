@@ -28,14 +28,6 @@
 namespace consim::apps {
 namespace {
 
-using NamedLines = std::vector<std::pair<std::string, std::string>>;
-
-void print_columns(const NamedLines& lines) {
-  std::size_t width = 0;
-  for (const auto& [name, text] : lines) width = std::max(width, name.size());
-  for (const auto& [name, text] : lines) print_line(fmt::format("{:<{}}  {}", name, width, text));
-}
-
 /// Returns the name and description of each alternative of the variant.
 template <class Parts>
 NamedLines lines_of() {

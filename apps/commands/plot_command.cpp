@@ -1,8 +1,7 @@
 #include <memory>
 
 #include "apps/command.h"
-#include "apps/label_option.h"
-#include "run/results/exports.h"
+#include "apps/terminal/print.h"
 #include "run/results/run_figure.h"
 
 namespace consim::apps {
@@ -14,20 +13,18 @@ Command plot_command(CLI::App& program) {
   app->add_option("results", options->results, "result files, or folders of them")->required();
   app->add_option("-o,--output", options->output, "file to write: *.pdf, *.svg or *.png")
       ->required();
-  app->add_option("--value", options->values,
-                  "metric to plot, as in `consim table`; repeat it for stacked panels (default: "
-                  "the test metric, or else the loss)")
-      ->allow_extra_args(false)
-      ->take_all();
+  add_repeated_option(
+      *app, "--value", options->values,
+      "metric to plot, as in `consim table`; repeat it for stacked panels (default: "
+      "the test metric, or else the loss)");
   app->add_option(
       "--against", options->against,
       "x axis: epoch, step, round, simulated_time, bytes_sent, a scenario key or a per-run "
       "metric (default: epoch, or step for scripts)");
-  app->add_option("--by", options->by,
-                  "scenario key with one curve per value; repeatable (default: all keys in which "
-                  "the runs differ)")
-      ->allow_extra_args(false)
-      ->take_all();
+  add_repeated_option(
+      *app, "--by", options->by,
+      "scenario key with one curve per value; repeatable (default: all keys in which "
+      "the runs differ)");
   app->add_option("--columns", options->columns,
                   "scenario key with one panel per value, side by side");
   add_label_option(*app, options->labels);
@@ -62,7 +59,6 @@ Command plot_command(CLI::App& program) {
       "  consim plot results/ -o nodes.pdf --against topology.nodes \\\n"
       "    --value 'simulated_time_with_average@test_accuracy>=80%'");
   return {app, [options] {
-            run::require_figure_name("--output", options->output);
             plot_results(*options, print_one_note);
             return int{kDone};
           }};

@@ -130,9 +130,8 @@ Command profile_command(CLI::App& program) {
   app->add_option("--classes", options->classes,
                   "with --model: number of classes (default: 1000 or 10)")
       ->check(CLI::Range(2, 1000));
-  app->add_option("--set", options->overrides, "override a key: --set optimizer.foreach=false")
-      ->allow_extra_args(false)
-      ->take_all();
+  add_repeated_option(*app, "--set", options->overrides,
+                      "override a key: --set optimizer.foreach=false");
   app->footer(
       "The last column shows what bounds a layer's time on the device: floating-point operations,\n"
       "memory traffic or the minimum kernel duration. The host dispatches operators concurrently,\n"

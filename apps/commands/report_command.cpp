@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "apps/command.h"
-#include "apps/label_option.h"
+#include "apps/terminal/print.h"
 #include "run/study/html_report.h"
 
 namespace consim::apps {

@@ -23,6 +23,7 @@
 #include "models/module_file.h"
 #include "run/ending.h"
 #include "run/execute.h"
+#include "run/inputs/scenario_source.h"
 #include "run/notes/note_sink.h"
 #include "run/notes/run_notes.h"
 #include "run/script.h"
@@ -60,9 +61,7 @@ void declare(CLI::App& app, RunCommandOptions& options) {
                  "scenario file (TOML), example name (consim list examples), or a result file "
                  "whose scenario to run again")
       ->required();
-  app.add_option("--set", options.overrides, "override a key: --set topology.nodes=8")
-      ->allow_extra_args(false)
-      ->take_all();
+  add_repeated_option(app, "--set", options.overrides, "override a key: --set topology.nodes=8");
   app.add_option("-o,--output", options.output, "result file (HDF5)");
   add_threads_option(app, options.threads);
   add_device_option(app, options.device);
@@ -77,11 +76,9 @@ void declare(CLI::App& app, RunCommandOptions& options) {
       ->check(CLI::Range(0.0, 1.0));
   app.add_flag("--json", options.json, "print the summary as one JSON object");
   app.add_flag("--quiet", options.quiet, "don't print progress and summary");
-  app.add_option("--keep-phase", options.keep_phases,
-                 "save a checkpoint before this phase (1, 2, ...), for --branch-from")
+  add_repeated_option(app, "--keep-phase", options.keep_phases,
+                      "save a checkpoint before this phase (1, 2, ...), for --branch-from")
       ->check(CLI::Range(1, 1000))
-      ->allow_extra_args(false)
-      ->take_all()
       ->group(kRare);
   app.add_option("--branch-from", options.branch_from,
                  "start from a checkpoint that the run with this result file saved with "
@@ -116,7 +113,8 @@ void note_folder(const RunCommandOptions& options, const std::filesystem::path& 
 // Prevents the result from overwriting the scenario file.
 void require_other_file(const std::string& scenario, const std::filesystem::path& output) {
   std::error_code ignored;
-  if (!std::filesystem::equivalent(scenario, output, ignored) || is_result_file(scenario)) return;
+  if (!std::filesystem::equivalent(scenario, output, ignored) || run::is_result_file(scenario))
+    return;
   throw base::InputError({.file = output.string(),
                           .what = "is the scenario itself",
                           .allowed = "expected another file for the result"});
@@ -181,10 +179,14 @@ void report_pilot_end(const run::Outcome& outcome) {
 
 // A batch generates its runs' scenarios, which may exceed the size limit of a hand-written file.
 scenarios::Scenario scenario_to_run(const RunCommandOptions& options) {
-  if (options.batch_parent == 0)
-    return load_runnable(options.scenario, options.overrides, options.output, options.quiet);
-  return scenarios::parse_scenario(base::read_text_file(options.scenario, kMaxGeneratedBytes),
-                                   {.file = options.scenario}, take_secrets());
+  if (options.batch_parent != 0)
+    return scenarios::parse_scenario(base::read_text_file(options.scenario, kMaxGeneratedBytes),
+                                     {.file = options.scenario}, take_secrets());
+  if (run::is_result_file(options.scenario) && options.output.empty())
+    base::refuse_file(options.scenario,
+                      "to run the scenario of a result file again, choose another output",
+                      "use -o FILE");
+  return load_any(options.scenario, options.overrides, options.quiet);
 }
 
 std::string logged_lines(const scenarios::Scenario& scenario, const run::RunSummary& summary) {
@@ -220,7 +222,7 @@ int run_scenario(RunCommandOptions options) {
   }
   for (const int signal : base::kStopSignals) base::catch_unless_ignored(signal, stop_on_signal);
   if (options.batch_parent != 0) follow_parent(options.batch_parent, SIGTERM);
-  if (options.resume && options.output.empty() && is_result_file(options.scenario))
+  if (options.resume && options.output.empty() && run::is_result_file(options.scenario))
     options.output = options.scenario;
   const scenarios::Scenario scenario = scenario_to_run(options);
   require_pauses(scenario, options);

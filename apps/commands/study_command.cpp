@@ -17,6 +17,7 @@
 #include "base/cores.h"
 #include "base/quantity.h"
 #include "run/forecast.h"
+#include "run/inputs/scenario_source.h"
 #include "run/study/study.h"
 #include "scenarios/loading/load.h"
 
@@ -55,7 +56,7 @@ run::StudyOptions question_of(const StudyCommandOptions& options) {
 }
 
 run::StudySubject subject_of(const StudyCommandOptions& options) {
-  if (is_result_file(options.scenario))
+  if (run::is_result_file(options.scenario))
     base::refuse_file(options.scenario, "is a result, not a scenario",
                       "pass the scenario's TOML file");
   return run::load_study_subject(scenarios::named_text(options.scenario), options.overrides);
@@ -136,7 +137,7 @@ int run_study(const StudyCommandOptions& options) {
 void add_question_options(CLI::App& app, StudyCommandOptions& options) {
   run::StudyOptions& question = options.question;
   const auto add_list = [&](const char* name, auto& values, const char* help) {
-    app.add_option(name, values, help)->delimiter(',')->allow_extra_args(false)->take_all();
+    add_repeated_option(app, name, values, help)->delimiter(',');
   };
   add_list("--boundaries", options.boundaries,
            "where phases end, as fractions of the run, such as 0.5,0.75 (default: the scenario's "
@@ -163,10 +164,8 @@ Command study_command(CLI::App& program) {
       ->required();
   app->add_option("-o,--output-dir", options->folder, "folder for the results and the answer")
       ->required();
-  app->add_option("--set", options->overrides,
-                  "override a key of the scenario: key=value; repeatable")
-      ->allow_extra_args(false)
-      ->take_all();
+  add_repeated_option(*app, "--set", options->overrides,
+                      "override a key of the scenario: key=value; repeatable");
   add_question_options(*app, *options);
   add_job_options(*app, options->work);
   app->add_flag("--dry-run", options->dry_run,

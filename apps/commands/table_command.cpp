@@ -1,7 +1,6 @@
 #include <memory>
 
 #include "apps/command.h"
-#include "apps/label_option.h"
 #include "apps/terminal/print.h"
 #include "run/results/run_table.h"
 
@@ -16,15 +15,13 @@ Command table_command(CLI::App& program) {
                   "scenario key with one row per value (default: one row per group of runs that "
                   "differ only in their seeds)");
   app->add_option("--columns", options->columns, "scenario key with one column per value");
-  app->add_option("--value", options->values,
-                  "metric to show (default: the test metric, or else the loss), such as "
-                  "simulated_seconds, steps/consensus_distance:max, phases/mean_rounds:0, "
-                  "layers/consensus_distance[NAME], "
-                  "node_evaluations/distance[max], topology.diameter, test_accuracy@60s, or a "
-                  "scenario key, such as a tuned optimizer.learning_rate; "
-                  "repeatable without --columns")
-      ->allow_extra_args(false)
-      ->take_all();
+  add_repeated_option(*app, "--value", options->values,
+                      "metric to show (default: the test metric, or else the loss), such as "
+                      "simulated_seconds, steps/consensus_distance:max, phases/mean_rounds:0, "
+                      "layers/consensus_distance[NAME], "
+                      "node_evaluations/distance[max], topology.diameter, test_accuracy@60s, or a "
+                      "scenario key, such as a tuned optimizer.learning_rate; "
+                      "repeatable without --columns");
   app->add_option("--baseline", options->baseline,
                   "row to compare the others with: adds the mean difference over common seeds, and "
                   "the p-value of a paired t-test");

@@ -8,14 +8,15 @@
 
 #include "analysis/aligned_text.h"
 #include "analysis/explanation.h"
+#include "analysis/new_file.h"
 #include "analysis/topology_comparison.h"
 #include "analysis/topology_picture.h"
 #include "apps/command.h"
 #include "apps/one_network.h"
 #include "apps/run_summary.h"
 #include "apps/terminal/print.h"
-#include "apps/write_file.h"
 #include "base/printable.h"
+#include "run/results/exports.h"
 #include "run/timing/topology_ranking.h"
 #include "sim/cluster/nodes/profiles.h"
 #include "topologies/contraction.h"
@@ -95,10 +96,7 @@ struct GossipOptions {
   std::string collective = "nccl";
   std::string message_size;  ///< empty: the size of the model, or of ResNet-20
   std::string step_time;     ///< empty: the model's time on the device, or 0
-  std::string model;         ///< empty: none
-  std::string device = kDefaultDevice;
-  int batch_size = 32;
-  int pixels = 0, classes = 0;  ///< 0: the model's default
+  SingleModel network;       ///< without a model: none
   int gossip_rounds = 1;
 };
 
@@ -106,9 +104,8 @@ template <class T>
 T require(const std::optional<T>& value, const std::string& key, const std::string& text,
           std::string_view allowed) {
   if (value) return *value;
-  throw base::InputError(base::Problem{.key = key,
-                                       .what = fmt::format("found \"{}\"", text.substr(0, 60)),
-                                       .allowed = fmt::format("expected {}", allowed)});
+  reject_option(key, fmt::format("found \"{}\"", text.substr(0, 60)),
+                fmt::format("expected {}", allowed));
 }
 
 void add_options(CLI::App& app, GossipOptions& options) {
@@ -128,22 +125,22 @@ void add_options(CLI::App& app, GossipOptions& options) {
   app.add_option("--message-size", options.message_size,
                  "size of a message, such as \"4 MiB\" (default: that of ResNet-20)")
       ->group(group);
-  app.add_option("--model", options.model,
+  app.add_option("--model", options.network.model,
                  "add local steps of this model, and use its message size")
       ->group(group);
-  app.add_option("--device", options.device, "device profile for the model's local steps")
+  app.add_option("--device", options.network.device, "device profile for the model's local steps")
       ->capture_default_str()
       ->group(group);
-  app.add_option("--batch", options.batch_size, "per-node batch size")
+  app.add_option("--batch", options.network.batch_size, "per-node batch size")
       ->check(CLI::Range(1, 1'000'000))
       ->capture_default_str()
       ->group(group);
-  app.add_option("--pixels", options.pixels,
+  app.add_option("--pixels", options.network.pixels,
                  "height and width of the input images (default: 224 for resnet18 to resnet152, "
                  "else 32)")
       ->check(CLI::Range(4, 512))
       ->group(group);
-  app.add_option("--classes", options.classes, "number of classes (default: 1000 or 10)")
+  app.add_option("--classes", options.network.classes, "number of classes (default: 1000 or 10)")
       ->check(CLI::Range(2, 1000))
       ->group(group);
   app.add_option("--step-time", options.step_time, "time of a local step, instead of the model's")
@@ -157,16 +154,11 @@ void add_options(CLI::App& app, GossipOptions& options) {
 // Counts the model's work if one is named, which loads LibTorch.
 analysis::GossipCost gossip_cost(const GossipOptions& options) {
   analysis::GossipCost cost = run::uniform_cost(options.link, options.sharing);
-  sim::load_device(options.device);  // validates the name, even without --model
+  sim::load_device(options.network.device);  // validates the name, even without --model
   cost.rounds_per_step = options.gossip_rounds;
-  if (!options.model.empty()) {
-    const SingleModel network{.model = options.model,
-                              .device = options.device,
-                              .batch_size = options.batch_size,
-                              .pixels = options.pixels,
-                              .classes = options.classes};
-    const run::Machine machine = machine_for(scenario_for(network));
-    note_image_shape(network);
+  if (!options.network.model.empty()) {
+    const run::Machine machine = machine_for(scenario_for(options.network));
+    note_image_shape(options.network);
     cost.message = machine.cluster.message_size;
     cost.local_step = machine.cluster.step_time.front();
   }
@@ -232,7 +224,7 @@ void plot(const topologies::Topology& topology, const topologies::TopologyReport
         topology.mixing.rounds(),
         static_cast<int>(std::min<std::int64_t>(std::max<std::int64_t>(period, kMinRoundsDrawn),
                                                 kMaxRoundsDrawn)));
-  write_figure(options.plot, analysis::draw(figure), options.overwrite);
+  run::write_figure(options.plot, analysis::draw(figure), options.overwrite);
 }
 
 topologies::GraphFormat export_format(const TopologyOptions& options) {
@@ -248,10 +240,10 @@ void export_graph(const topologies::Topology& topology, const TopologyOptions& o
   std::vector<double> weights;
   if (topology.mixing.fixed() && format != topologies::GraphFormat::kMetis)
     weights = topologies::weights_for_file(topology.graph, topology.mixing.at(0));
-  write_file(options.graph_file,
-             topologies::graph_text(topology.graph, weights, format,
-                                    topologies::edge_list_separator(options.graph_file)),
-             options.overwrite);
+  analysis::write_file(options.graph_file,
+                       topologies::graph_text(topology.graph, weights, format,
+                                              topologies::edge_list_separator(options.graph_file)),
+                       options.overwrite);
   if (topology.mixing.period() == 0)
     print_note(options.graph_file +
                ": the file has only the first round, because the sequence of graphs never repeats");
@@ -388,7 +380,7 @@ int run_on_links(const CLI::App& app, const TopologyOptions& options) {
     reject_option("--collective",
                   "has no effect on a single topology, since only a comparison shows an all-reduce",
                   "name several topologies, or remove the option");
-  if (!options.plot.empty()) require_figure_name("--plot", options.plot);
+  if (!options.plot.empty()) run::require_figure_name("--plot", options.plot);
   if (!options.graph_file.empty()) export_format(options);
   const topologies::Topology topology = topologies::make_topology(ranking.specs.front());
   topologies::AnalyzeOptions analyze = ranking.with_fraction();

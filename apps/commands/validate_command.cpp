@@ -22,9 +22,7 @@ Command validate_command(CLI::App& program) {
   app->add_option("scenario", options->scenario,
                   "scenario file (TOML), or a result file, to check its scenario")
       ->required();
-  app->add_option("--set", options->overrides, "override a key: --set topology.nodes=8")
-      ->allow_extra_args(false)
-      ->take_all();
+  add_repeated_option(*app, "--set", options->overrides, "override a key: --set topology.nodes=8");
   app->add_flag("--print", options->print, "print the scenario with every default filled in");
   app->footer(
       "This also reads the files that the scenario names: graphs, weights, references and, if\n"

@@ -1,5 +1,8 @@
 #include "apps/terminal/print.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <string>
 
 #include "base/printable.h"
@@ -13,14 +16,22 @@ void print_text(std::string_view lines, std::FILE* to) {
 
 void print_line(std::string_view line) { print_text(base::printable(line) + '\n'); }
 
+void print_columns(const NamedLines& lines) {
+  std::size_t width = 0;
+  for (const auto& [name, text] : lines) width = std::max(width, name.size());
+  for (const auto& [name, text] : lines) print_line(fmt::format("{:<{}}  {}", name, width, text));
+}
+
 void print_json(const Json& object) {
   print_text(object.dump(2, ' ', true, Json::error_handler_t::replace) + '\n');
 }
 
 void print_note(std::string_view line) { print_text(base::printable(line) + '\n', stderr); }
 
+void print_one_note(const std::string& note) { print_note("consim: " + note); }
+
 void print_notes(const std::vector<std::string>& notes) {
-  for (const std::string& note : notes) print_note("consim: " + note);
+  std::ranges::for_each(notes, print_one_note);
 }
 
 void note_missing_locks() {

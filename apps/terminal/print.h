@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace consim::apps {
@@ -23,6 +24,10 @@ void print_text(std::string_view lines, std::FILE* to = stdout);
 /// Prints one line to stdout.
 void print_line(std::string_view line);
 
+using NamedLines = std::vector<std::pair<std::string, std::string>>;
+/// Prints each name and its text to stdout, in two columns.
+void print_columns(const NamedLines& lines);
+
 /// Prints an object to stdout in ASCII: other characters as \u039e, invalid UTF-8 as \ufffd.
 void print_json(const Json& object);
 
@@ -30,6 +35,7 @@ void print_json(const Json& object);
 void print_note(std::string_view line);
 
 /// Prints each note to stderr on its own line, prefixed with "consim: ".
+void print_one_note(const std::string& note);
 void print_notes(const std::vector<std::string>& notes);
 
 /// Warns that a live run may look killed, because the file system doesn't support locks.
