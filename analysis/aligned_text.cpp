@@ -5,6 +5,7 @@
 #include <cmath>
 #include <limits>
 
+#include "analysis/statistics.h"
 #include "base/check.h"
 #include "base/printable.h"
 
@@ -37,14 +38,10 @@ constexpr std::array kBlocks = {"▁", "▂", "▃", "▄", "▅", "▆", "▇",
 
 // Returns the mean of the finite values in [begin, end), or NaN if there are none.
 double mean_between(const std::vector<double>& values, std::size_t begin, std::size_t end) {
-  double sum = 0;
-  int count = 0;
+  std::vector<double> finite;
   for (std::size_t i = begin; i < end; ++i)
-    if (std::isfinite(values[i])) {
-      sum += values[i];
-      ++count;
-    }
-  return count == 0 ? std::numeric_limits<double>::quiet_NaN() : sum / count;
+    if (std::isfinite(values[i])) finite.push_back(values[i]);
+  return mean_of(finite);
 }
 
 }  // namespace

@@ -2,6 +2,8 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <boost/algorithm/string/replace.hpp>
+#include <nlohmann/json.hpp>
 #include <string_view>
 
 #include "analysis/chart.h"
@@ -11,25 +13,14 @@
 namespace consim::analysis {
 namespace {
 
-// Quotes text as a Python string literal.
+// Quotes text as a Python string literal, whose escapes include those of JSON.
 std::string literal(const std::string& words) {
-  std::string text = "\"";
-  for (const char c : words) {
-    if (c == '"' || c == '\\')
-      text += fmt::format("\\{}", c);
-    else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f)
-      text += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-    else
-      text += c;
-  }
-  return text + '"';
+  return nlohmann::json(words).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 // Also escapes dollar signs, which matplotlib would parse as math.
-std::string shown(std::string words) {
-  for (std::size_t at = 0; (at = words.find('$', at)) != std::string::npos; at += 2)
-    words.insert(at, 1, '\\');
-  return literal(words);
+std::string shown(const std::string& words) {
+  return literal(boost::replace_all_copy(words, "$", "\\$"));
 }
 
 std::string list(const std::vector<std::string>& words) {

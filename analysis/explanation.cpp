@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
 #include <cmath>
 #include <functional>
 #include <map>
@@ -229,11 +230,8 @@ Cells part_cells(const Explanation& explanation, std::size_t most) {
 
 std::string set_options_text(const std::vector<std::string>& overrides) {
   std::string text;
-  for (const std::string& one : overrides) {
-    text += "  --set '";
-    for (const char c : base::printable(one)) text += c == '\'' ? "'\\''" : std::string(1, c);
-    text += "'\n";
-  }
+  for (const std::string& one : overrides)
+    text += "  --set '" + boost::replace_all_copy(base::printable(one), "'", "'\\''") + "'\n";
   return text;
 }
 

@@ -32,13 +32,8 @@ void NewFile::finish() {
 }
 
 void write_file(const std::string& path, const std::string& text, bool overwrite) {
-  write_file(path, [&](std::ostream& file) { file << text; }, overwrite);
-}
-
-void write_file(const std::string& path, const std::function<void(std::ostream&)>& write,
-                bool overwrite) {
   NewFile file(path, overwrite);
-  write(file.stream());
+  file.stream() << text;
   file.finish();
 }
 

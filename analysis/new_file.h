@@ -2,7 +2,6 @@
 #pragma once
 
 #include <fstream>
-#include <functional>
 #include <iosfwd>
 #include <string>
 
@@ -36,8 +35,5 @@ class NewFile {
 /// Writes a temporary file and renames it to `path`. Throws InputError if the file exists (without
 /// `overwrite`) or can't be written.
 void write_file(const std::string& path, const std::string& text, bool overwrite);
-/// Streaming overload, for contents too large for one string.
-void write_file(const std::string& path, const std::function<void(std::ostream&)>& write,
-                bool overwrite);
 
 }  // namespace consim::analysis

@@ -401,12 +401,6 @@ Quantity parse_quantity(std::string_view text) {
   return quantity;
 }
 
-std::vector<Quantity> parse_quantities(const std::vector<std::string>& texts) {
-  std::vector<Quantity> quantities;
-  for (const std::string& text : texts) quantities.push_back(parse_quantity(text));
-  return quantities;
-}
-
 std::vector<std::string> parts_of_rows(const ResultFile& file, const Quantity& quantity) {
   std::vector<std::string> parts;
   if (quantity.which.empty()) return parts;

@@ -95,10 +95,9 @@ struct Quantity {
 Quantity parse_quantity(std::string_view text);
 /// Returns all names that parse_quantity() accepts, without HOW and BUDGET.
 std::vector<std::string> quantity_names();
-std::vector<Quantity> parse_quantities(const std::vector<std::string>& texts);
 
 using ResultFiles = std::vector<const results::ResultFile*>;
-/// These overloads also accept the names of the results' custom and logged metrics, and of the
+/// These two also accept the names of the results' custom and logged metrics, and of the
 /// properties of their topologies.
 Quantity parse_quantity(std::string_view text, const ResultFiles& files);
 std::vector<Quantity> parse_quantities(const std::vector<std::string>& texts,

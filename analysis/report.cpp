@@ -4,10 +4,10 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/algorithm/string/replace.hpp>
 #include <cmath>
 #include <cstdlib>
 #include <nlohmann/json.hpp>
-#include <numeric>
 #include <optional>
 #include <set>
 
@@ -16,6 +16,7 @@
 #include "analysis/report/report_parts.h"
 #include "analysis/result_table.h"
 #include "analysis/run_chart.h"
+#include "analysis/statistics.h"
 #include "analysis/svg.h"
 #include "base/c_locale.h"
 
@@ -73,7 +74,9 @@ void add_rows(const ReportSeries& series, const std::string& rows,
     if (shown.rows == rows) quantities.push_back(quantity(shown));
   if (rows == "steps" && !out["values"].contains("train_loss"))  // as in a launched script
     quantities.push_back({.group = rows, .column = "train_loss"});
-  const SeedMeans means = seed_means(series.seeds, quantities);
+  std::vector<ResultFiles> seeds;
+  for (const results::ResultFile* seed : series.seeds) seeds.push_back({seed});
+  const SeedMeans means = seed_means(seeds, quantities, Alignment::kByStep);
   notes.add(series.label, means);
   for (std::size_t k = 0; k < kAxes.size(); ++k)
     out["axes"][rows][kAxes[k]] = list(means.columns[k].mean);
@@ -110,9 +113,8 @@ Json spread_at_end(const ReportSeries& series, const Quantity& value) {
     if (const auto one = quantity_of(*seed, value); one && seed->summary.is_complete())
       values.push_back(shown_factor(value) * *one);
   if (values.empty()) return nullptr;
-  const auto [low, high] = std::ranges::minmax(values);
-  const double sum = std::accumulate(values.begin(), values.end(), 0.0);
-  return list({sum / static_cast<double>(values.size()), low, high});
+  const auto [mean, low, high] = spread_of(values);
+  return list({mean, low, high});
 }
 
 // Returns whether the series have several graphs that differ in this value.
@@ -313,20 +315,10 @@ Json data_of(const Report& report) {
   return data;
 }
 
-void put(std::string& page, std::string_view name, std::string_view text) {
-  const std::size_t at = page.find(name);
-  page.replace(at, name.size(), text);
-}
-
 // Serializes the data with "<" escaped, so that it cannot close its script element.
 std::string for_script(const Json& data) {
-  std::string text;
-  for (const char c : data.dump(-1, ' ', true, Json::error_handler_t::replace))
-    if (c == '<')
-      text += "\\u003c";
-    else
-      text += c;
-  return text;
+  return boost::replace_all_copy(data.dump(-1, ' ', true, Json::error_handler_t::replace), "<",
+                                 "\\u003c");
 }
 
 }  // namespace
@@ -334,10 +326,10 @@ std::string for_script(const Json& data) {
 std::string report_page(const Report& report) {
   const ReportParts parts = report_parts();
   std::string page(parts.html);
-  put(page, "@js@", parts.script);
-  put(page, "@scales@", parts.scales);
-  put(page, "@data@", for_script(data_of(report)));
-  put(page, "@css@", parts.css);
+  boost::replace_first(page, "@js@", parts.script);
+  boost::replace_first(page, "@scales@", parts.scales);
+  boost::replace_first(page, "@data@", for_script(data_of(report)));
+  boost::replace_first(page, "@css@", parts.css);
   return page;
 }
 

@@ -10,11 +10,11 @@
 #include <iterator>
 #include <limits>
 #include <map>
-#include <numeric>
 
 #include "analysis/statistics.h"
 #include "base/joined.h"
 #include "base/quantity.h"
+#include "base/text_table.h"
 #include "base/time.h"
 #include "sim/results/schema.h"
 
@@ -120,49 +120,33 @@ std::vector<SeedRows> points_of(const std::vector<RunRows>& runs,
   return points;
 }
 
-// A running mean that ignores NaN.
-struct Mean {
-  double sum = 0, count = 0;
-
-  void add(double value) {
-    if (std::isnan(value)) return;
-    sum += value;
-    ++count;
-  }
-  double value() const { return count == 0 ? results::kNone : sum / count; }
-};
-
 // Returns the mean of a quantity over these points, for each run that counts in any of them.
+// It ignores NaN.
 std::vector<double> values_of(std::span<const SeedRows> points, std::size_t quantity) {
-  std::map<std::size_t, Mean> runs;
+  std::map<std::size_t, std::vector<double>> runs;
   for (const SeedRows& point : points)
     for (std::size_t i = 0; i < point.size(); ++i)
-      if (point[i] != nullptr) runs[i].add((*point[i])[quantity]);
+      if (point[i] != nullptr) runs[i].push_back((*point[i])[quantity]);
   std::vector<double> values;
-  for (const auto& run : runs) values.push_back(run.second.value());
+  for (auto& [run, own] : runs) {
+    std::erase_if(own, [](double value) { return std::isnan(value); });
+    values.push_back(mean_of(own));
+  }
   return values;
 }
 
 void add(const std::vector<double>& values, SeedMeans::Column& column) {
   const bool all = std::ranges::none_of(values, [](double value) { return std::isnan(value); });
-  const auto [low, high] = std::ranges::minmax(values);
-  const double sum = std::accumulate(values.begin(), values.end(), 0.0);
-  column.mean.push_back(all ? sum / static_cast<double>(values.size()) : results::kNone);
+  const auto [mean, low, high] = spread_of(values);
+  column.mean.push_back(all ? mean : results::kNone);
   column.low.push_back(all ? low : results::kNone);
   column.high.push_back(all ? high : results::kNone);
 }
 
 }  // namespace
 
-SeedMeans seed_means(const std::vector<const results::ResultFile*>& seeds,
-                     const std::vector<Quantity>& quantities) {
-  std::vector<ResultFiles> parts;
-  for (const results::ResultFile* seed : seeds) parts.push_back({seed});
-  return seed_means_of_parts(parts, quantities, Alignment::kByStep);
-}
-
-SeedMeans seed_means_of_parts(const std::vector<ResultFiles>& seeds,
-                              const std::vector<Quantity>& quantities, Alignment alignment) {
+SeedMeans seed_means(const std::vector<ResultFiles>& seeds, const std::vector<Quantity>& quantities,
+                     Alignment alignment) {
   std::vector<RunRows> runs;
   for (const ResultFiles& seed : seeds) runs.push_back(rows_of_parts(seed, quantities, alignment));
   SeedMeans means{.columns = std::vector<SeedMeans::Column>(quantities.size())};
@@ -322,7 +306,7 @@ void add_value(double value, std::string& line) {
   line.append(digits.data(), digits.size());
 }
 void add_value(std::int64_t value, std::string& line) { line += fmt::format_int(value).c_str(); }
-void add_value(const std::string& value, std::string& line) { line += csv_field(value); }
+void add_value(const std::string& value, std::string& line) { line += base::csv_field(value); }
 void add_value(const std::vector<double>& values, std::string& line) {
   for (std::size_t i = 0; i < values.size(); ++i) {
     if (i > 0) line += ',';
@@ -352,7 +336,7 @@ std::string names_of(const results::Column<Row>& column, const Row& row,
     if ((std::is_same_v<Row, results::MetricRow> || std::is_same_v<Row, results::ClientRow>) &&
         i < file.metrics.size())
       part = file.metrics[i];
-    names += (i > 0 ? "," : "") + csv_field(fmt::format("{}[{}]", column.name, part));
+    names += (i > 0 ? "," : "") + base::csv_field(fmt::format("{}[{}]", column.name, part));
   }
   return names;
 }
@@ -374,7 +358,7 @@ void add_table(const std::vector<Row>& rows, const results::ResultFile& file,
   constexpr bool kHasValues = requires(Row row) { row.values; };
   if constexpr (kHasValues)
     for (const std::string& name : file.names_of_values(rows.front()))
-      csv.names += ',' + csv_field(name);
+      csv.names += ',' + base::csv_field(name);
   csv.names += '\n';
   for (const Row& row : rows) {
     for (std::size_t i = 0; i < columns.size(); ++i) {

@@ -30,7 +30,6 @@
 #include <vector>
 
 #include "analysis/quantity.h"
-#include "base/text_table.h"
 #include "sim/results/reader.h"
 
 namespace consim::analysis {
@@ -39,7 +38,7 @@ namespace consim::analysis {
 //
 //   const std::vector<Quantity> columns = {parse_quantity("evaluations/epoch"),
 //                                          parse_quantity("test_accuracy")};
-//   SeedMeans means = seed_means({&first, &second}, columns);
+//   SeedMeans means = seed_means({{&first}, {&second}}, columns, Alignment::kByStep);
 //   means.columns[1].mean;                   // the accuracy after each evaluation
 //
 // Runs are aligned by step, using the steps that all of them have, as far as they go. After its
@@ -72,19 +71,16 @@ class CurveNotes {
   std::map<std::string, std::set<std::string>> labels_;
 };
 
-SeedMeans seed_means(const std::vector<const results::ResultFile*>& seeds,
-                     const std::vector<Quantity>& quantities);
-
 /// Which rows of runs in several parts are averaged.
 enum class Alignment : std::uint8_t {
   kByStep,  ///< those at the same step since the start of the first part
   kByPart,  ///< those at the same step of the same part, for seeds whose parts may stop early
 };
 
-/// Returns seed_means() of runs that consist of several results, in training order. The step,
+/// Averages the runs, each of which consists of one or more results in training order. The step,
 /// epoch, simulated time and traffic of each part count on from the end of the previous one.
-SeedMeans seed_means_of_parts(const std::vector<ResultFiles>& seeds,
-                              const std::vector<Quantity>& quantities, Alignment alignment);
+SeedMeans seed_means(const std::vector<ResultFiles>& seeds, const std::vector<Quantity>& quantities,
+                     Alignment alignment);
 
 /// One value from one run.
 struct TableEntry {
@@ -190,7 +186,5 @@ struct CsvTable {
 
 /// Returns the result's nonempty tables.
 std::vector<CsvTable> csv_tables(const results::ResultFile& file);
-
-using base::csv_field;  // also available in this namespace
 
 }  // namespace consim::analysis

@@ -4,7 +4,6 @@
 #include <charconv>
 #include <cmath>
 #include <map>
-#include <numeric>
 #include <optional>
 
 #include "analysis/result_table.h"
@@ -82,22 +81,6 @@ std::vector<std::string> titles_of(std::vector<Quantity> values) {
   return titles;
 }
 
-const char* column_of(Progress progress) {
-  switch (progress) {
-    case Progress::kStep:
-      return "step";
-    case Progress::kTime:
-      return "simulated_time";
-    case Progress::kBytes:
-      return "bytes_sent";
-    case Progress::kRound:
-      return "round";
-    case Progress::kEpoch:
-      break;
-  }
-  return "epoch";
-}
-
 Axis axis_of(const Quantity& quantity, bool logarithmic) {
   return {.label = title_of(quantity), .logarithmic = logarithmic, .bytes = is_bytes(quantity)};
 }
@@ -123,16 +106,6 @@ Axis axis_of(const KeyAxis& key, const std::vector<ChartRun>& runs) {
   return axis;
 }
 
-// The mean, minimum and maximum over seeds.
-struct Spread {
-  double mean, low, high;
-};
-
-Spread spread_of(const std::vector<double>& values) {
-  const auto [low, high] = std::ranges::minmax(values);
-  return {mean_of(values), low, high};
-}
-
 class Builder {
  public:
   Builder(const ChartRequest& request, const Axis& x) : request_(request), x_(x) {}
@@ -141,11 +114,11 @@ class Builder {
     std::vector<ResultFiles> parts;
     for (const ChartRun* seed : seeds) parts.emplace_back(seed->earlier).push_back(seed->file);
     const Quantity x{.group = value.group == "steps" ? "steps" : "evaluations",
-                     .column = column_of(std::get<Progress>(request_.against))};
+                     .column = std::get<Progress>(request_.against).column};
     const bool has_one_config = std::ranges::all_of(
         seeds, [&](const ChartRun* seed) { return seed->config == seeds.front()->config; });
-    const SeedMeans means = seed_means_of_parts(
-        parts, {x, value}, has_one_config ? Alignment::kByPart : Alignment::kByStep);
+    const SeedMeans means =
+        seed_means(parts, {x, value}, has_one_config ? Alignment::kByPart : Alignment::kByStep);
     rows_a_point = std::max(rows_a_point, means.rows_a_point);
     notes.add(seeds.front()->label, means);
     const SeedMeans::Column& y = means.columns[1];
@@ -250,7 +223,7 @@ class Builder {
 Axis x_axis(const std::vector<ChartRun>& runs, const ChartRequest& request) {
   Axis axis;
   if (const auto* progress = std::get_if<Progress>(&request.against))
-    axis = axis_of(Quantity{.group = "steps", .column = column_of(*progress)}, false);
+    axis = axis_of(Quantity{.group = "steps", .column = progress->column}, false);
   else if (const auto* quantity = std::get_if<Quantity>(&request.against))
     axis = axis_of(*quantity, false);
   else

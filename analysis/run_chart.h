@@ -12,7 +12,7 @@
 //
 //   std::vector<ChartRun> runs = {{&ring, "ring"}, {&torus, "torus"}};
 //   const std::vector<Quantity> values = {parse_quantity("test_accuracy")};
-//   RunChart made = chart_of(runs, {.values = values, .against = Progress::kTime});
+//   RunChart made = chart_of(runs, {.values = values, .against = Progress{"simulated_time"}});
 //   std::string svg = draw(made.chart);
 //
 // Seeds are aggregated as described in analysis/result_table.h: each point of a long curve averages
@@ -21,8 +21,8 @@
 // Throws InputError if no run has data for one of the values. Complexity: O(rows).
 #pragma once
 
+#include <array>
 #include <cstddef>
-#include <cstdint>
 #include <limits>
 #include <optional>
 #include <string>
@@ -47,7 +47,12 @@ struct ChartRun {
   ResultFiles earlier = {};  ///< results that `file` continues, which begin a curve over Progress
 };
 
-enum class Progress : std::uint8_t { kEpoch, kStep, kTime, kBytes, kRound };
+inline constexpr std::array kProgressColumns = {"epoch", "step", "round", "simulated_time",
+                                                "bytes_sent"};
+struct Progress {
+  std::string column = "epoch";  ///< one of kProgressColumns
+};
+
 struct KeyAxis {
   std::string key;
   std::string label = {};  ///< default: the key
@@ -56,7 +61,7 @@ struct KeyAxis {
 
 struct ChartRequest {
   std::vector<Quantity> values;  ///< one row of panels each
-  std::variant<Progress, KeyAxis, Quantity> against = Progress::kEpoch;
+  std::variant<Progress, KeyAxis, Quantity> against = Progress{};
   bool log_x = false, log_y = false;  ///< percentages stay linear
   double width = Chart::kColumnWidth;
   /// The y range in display units (percent for accuracies). Points outside it are dropped, and the

@@ -4,6 +4,7 @@
 //   deviation_of({1, 2, 3})     // 1
 #pragma once
 
+#include <algorithm>
 #include <cmath>
 #include <numeric>
 #include <vector>
@@ -13,6 +14,17 @@ namespace consim::analysis {
 /// Adds the values in their order, so that the mean is bitwise reproducible. NaN if there are none.
 inline double mean_of(const std::vector<double>& values) {
   return std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size());
+}
+
+/// The mean, minimum and maximum over seeds.
+struct Spread {
+  double mean, low, high;
+};
+
+/// Requires at least one value.
+inline Spread spread_of(const std::vector<double>& values) {
+  const auto [low, high] = std::ranges::minmax(values);
+  return {mean_of(values), low, high};
 }
 
 /// Returns the sample standard deviation, √(Σ (x_i − mean)² / (n − 1)). No square overflows.

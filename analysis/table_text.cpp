@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/printable.h"
 #include "base/quantity.h"
+#include "base/text_table.h"
 
 namespace consim::analysis {
 namespace {
@@ -278,9 +279,10 @@ std::string to_csv(const ResultTable& table) {
       std::string ended;
       for (const TableCell::Ended& one : cell.ended)
         ended += fmt::format("{}{} {}", ended.empty() ? "" : "; ", one.runs, one.outcome);
-      text += fmt::format("{},{},{},{},{},{},{}", csv_field(row.label), csv_field(table.columns[i]),
-                          cell.text.empty() ? full(cell.mean) : csv_field(cell.text),
-                          full(cell.deviation), cell.runs, cell.without, csv_field(ended));
+      text += fmt::format("{},{},{},{},{},{},{}", base::csv_field(row.label),
+                          base::csv_field(table.columns[i]),
+                          cell.text.empty() ? full(cell.mean) : base::csv_field(cell.text),
+                          full(cell.deviation), cell.runs, cell.without, base::csv_field(ended));
       if (compares && cell.difference)
         text += fmt::format(",{},{},{}", cell.difference->mean, cell.difference->seeds,
                             full(cell.difference->p));

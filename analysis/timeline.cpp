@@ -7,6 +7,7 @@
 #include <cmath>
 #include <iterator>
 #include <limits>
+#include <string_view>
 #include <utility>
 
 #include "analysis/svg.h"
@@ -307,38 +308,16 @@ namespace {
 constexpr int kNodes = 1, kMessages = 2;
 // Track id of node 0. Trace viewers treat small ids specially.
 constexpr std::int64_t kFirstTrack = 1000;
-constexpr std::size_t kPart = std::size_t{1} << 20;  // bytes buffered per write
 
-class Writer {
- public:
-  explicit Writer(const std::function<void(std::string_view)>& write) : write_(write) {
-    add("{\"displayTimeUnit\":\"ms\",\"traceEvents\":[\n");
-  }
-  Writer(const Writer&) = delete;
-  Writer& operator=(const Writer&) = delete;
+// Writes the elements of the list of events.
+struct Writer {
+  std::ostream& out;
+  const char* separator = "";
 
   template <class... Values>
   void event(fmt::format_string<Values...> format, Values&&... values) {
-    if (!first_) add(",\n");
-    first_ = false;
-    add(fmt::format(format, std::forward<Values>(values)...));
-    if (buffer_.size() >= kPart) flush();
+    out << std::exchange(separator, ",\n") << fmt::format(format, std::forward<Values>(values)...);
   }
-  void finish() {
-    add("\n]}\n");
-    flush();
-  }
-
- private:
-  void add(std::string_view text) { buffer_ += text; }
-  void flush() {
-    write_(buffer_);
-    buffer_.clear();
-  }
-
-  const std::function<void(std::string_view)>& write_;
-  std::string buffer_;
-  bool first_ = true;
 };
 
 // The trace format's time unit is the microsecond.
@@ -385,10 +364,10 @@ void write_arrow(Writer& writer, std::int64_t track, const Activity& activity, s
 
 }  // namespace
 
-void write_trace(const results::ResultFile& file,
-                 const std::function<void(std::string_view)>& write) {
+void write_trace(const results::ResultFile& file, std::ostream& out) {
   const Timeline timeline = timeline_of(file);
-  Writer writer(write);
+  out << "{\"displayTimeUnit\":\"ms\",\"traceEvents\":[\n";
+  Writer writer{out};
   write_names(writer, timeline.nodes.size());
   std::size_t id = 0;
   for (std::size_t node = 0; node < timeline.nodes.size(); ++node) {
@@ -414,7 +393,7 @@ void write_trace(const results::ResultFile& file,
         R"({{"ph":"e","cat":"message","name":"node {}","id2":{{"local":"{}"}},"pid":{},"ts":{}}})",
         event.node, id, kMessages, microseconds(event.end_ns));
   }
-  writer.finish();
+  out << "\n]}\n";
 }
 
 }  // namespace consim::analysis

@@ -14,9 +14,8 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
+#include <ostream>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "sim/results/reader.h"
@@ -63,7 +62,7 @@ std::string draw(const Timeline& timeline, const Period& period, double width);
 // The timeline of a traced run in the Trace Event Format, which Perfetto (ui.perfetto.dev) and
 // chrome://tracing open.
 //
-//   write_trace(read_result("ring.h5"), [&](std::string_view part) { file << part; });
+//   write_trace(read_result("ring.h5"), file);
 //
 // Each node has a track of its activities, with arrows from the cause of each wait to its end.
 // Messages have one track per sender. Times are simulated.
@@ -71,7 +70,6 @@ std::string draw(const Timeline& timeline, const Period& period, double width);
 // Requires that the result has events. Complexity: O(events · log(events)); writes about 300 bytes
 // per event.
 
-void write_trace(const results::ResultFile& file,
-                 const std::function<void(std::string_view)>& write);
+void write_trace(const results::ResultFile& file, std::ostream& out);
 
 }  // namespace consim::analysis

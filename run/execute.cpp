@@ -199,7 +199,7 @@ class Run::Session final {
       }
       if (is_extension_due()) {
         extension_.mark_saved();
-        save_checkpoint(extension_path);
+        save_checkpoint(record::extension_path);
         if (failure()) return fail();
       }
       const sim::Engine::Outcome outcome = engine_.run();
@@ -329,7 +329,7 @@ class Run::Session final {
     header.overwrite = run_.options_.overwrite || run_.options_.resume;
     outputs_.create(header, std::move(lock));
     std::error_code absent;
-    fs::remove(extension_path(header.output), absent);
+    fs::remove(record::extension_path(header.output), absent);
   }
 
   Progress load_state(base::Loader loader, const fs::path& file, const std::string& allowed) {

@@ -41,7 +41,6 @@ struct Task {
   bool has_one_batch = false;
 };
 
-using scenarios::needs_learner;
 using MakeNetworkLearner = std::function<std::unique_ptr<sim::Learner>(
     const models::NetworkLearnerConfig& config, models::Dataset data)>;
 /// Loads the data and builds the learner. `device` is the training device

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/errors.h"
 #include "run/assembly/client_rounds.h"
 #include "run/assembly/federated.h"
 #include "run/assembly/private_state.h"
@@ -32,8 +33,8 @@ std::vector<std::string> silent_edges(const Scenario& scenario, const Assembly& 
     const topologies::Edge& edge = scenario.output.messages[i];
     if (std::ranges::none_of(parts.phases, [&](const PhaseParts& one) { return sends(one, edge); }))
       notes.push_back(
-          no_effect({fmt::format("output.messages.{}", i)},
-                    fmt::format("node {} sends node {} no messages", edge.from, edge.to)));
+          base::no_effect({fmt::format("output.messages.{}", i)},
+                          fmt::format("node {} sends node {} no messages", edge.from, edge.to)));
   }
   return notes;
 }

@@ -9,6 +9,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/errors.h"
 #include "base/joined.h"
 #include "run/assembly/client_results.h"
 #include "run/assembly/overlap.h"
@@ -52,7 +53,7 @@ class UnusedKeys {
       if (std::string key = table + std::string(name); is_set && reported_.insert(key).second)
         names.push_back(std::move(key));
     if (!names.empty())
-      notes_.emplace_back(no_effect(names, cause), kind, base::joined(names, ", "));
+      notes_.emplace_back(base::no_effect(names, cause), kind, base::joined(names, ", "));
   }
 
   template <class Table, class Value>

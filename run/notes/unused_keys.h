@@ -11,7 +11,6 @@
 #include <string>
 #include <vector>
 
-#include "base/errors.h"
 #include "base/note.h"
 #include "run/assembly/assemble.h"
 #include "scenarios/config/scenario.h"
@@ -20,7 +19,5 @@ namespace consim::run {
 
 /// Returns one note per cause, with the names as its key. No key appears in more than one note.
 std::vector<base::Note> unused_keys(const scenarios::Scenario& scenario, const Assembly& parts);
-
-using base::no_effect;
 
 }  // namespace consim::run

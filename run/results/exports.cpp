@@ -256,10 +256,9 @@ results::ResultFile read_traced(const std::string& result) {
 
 std::size_t export_trace(const std::string& result, const std::string& output, bool overwrite) {
   const results::ResultFile file = read_traced(result);
-  const auto write = [&](std::ostream& out) {
-    analysis::write_trace(file, [&](std::string_view part) { out << part; });
-  };
-  analysis::write_file(output, write, overwrite);
+  analysis::NewFile trace(output, overwrite);
+  analysis::write_trace(file, trace.stream());
+  trace.finish();
   return file.events.size();
 }
 

@@ -46,21 +46,15 @@ analysis::KeyAxis key_axis(const std::string& key) {
   return {key, key_label(key), is_of_control ? "no control" : ""};
 }
 
-std::optional<analysis::Progress> progress_of(const std::string& text) {
-  using enum analysis::Progress;
-  if (text == "epoch") return kEpoch;
-  if (text == "step") return kStep;
-  if (text == "round") return kRound;
-  if (text == "simulated_time") return kTime;
-  if (text == "bytes_sent") return kBytes;
-  return {};
+bool is_progress(const std::string& text) {
+  return std::ranges::count(analysis::kProgressColumns, text) > 0;
 }
 
 Against against_of(const std::string& text, const std::vector<ComparedRun>& runs) {
-  using enum analysis::Progress;
   const auto is_script = [](const ComparedRun& run) { return run.scenario.script.has_value(); };
-  if (text.empty()) return std::ranges::any_of(runs, is_script) ? kStep : kEpoch;
-  if (const auto progress = progress_of(text)) return *progress;
+  if (text.empty())
+    return analysis::Progress{std::ranges::any_of(runs, is_script) ? "step" : "epoch"};
+  if (is_progress(text)) return analysis::Progress{text};
   if (is_scenario_key(text, runs) || analysis::is_categorical_fact(compared_files(runs), text))
     return key_axis(text);
   try {
@@ -205,7 +199,7 @@ std::string draw_timeline(const FigureRequest& options) {
 
 // Final values belong to single results, so only curves over the training are joined.
 ResultParts plotted_parts(const FigureRequest& options) {
-  const bool has_curves = options.against.empty() || progress_of(options.against).has_value();
+  const bool has_curves = options.against.empty() || is_progress(options.against);
   return has_curves && !options.by_phase && !options.separate ? ResultParts::kJoined
                                                               : ResultParts::kSeparate;
 }

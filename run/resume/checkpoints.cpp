@@ -305,7 +305,8 @@ void require_no_lost_checkpoint(const fs::path& output, double host_seconds) {
   const double taken = summary.totals.host_seconds;
   if (taken <= host_seconds) return;
   throw base::InputError(base::Problem{
-      .file = (has_ended(summary.status) ? extension_path(output) : record::checkpoint_path(output))
+      .file = (has_ended(summary.status) ? record::extension_path(output)
+                                         : record::checkpoint_path(output))
                   .string(),
       .what = fmt::format("is missing, so the run in {}, which took {:.0f} s, can't be resumed",
                           output.string(), taken),

@@ -113,7 +113,7 @@ std::optional<record::Checkpoint> extension_checkpoint(const fs::path& output,
                                                        const Scenario& scenario,
                                                        const Assembly& parts) {
   if (!scenario.output.extendable || !fs::exists(output)) return std::nullopt;
-  std::optional<record::Checkpoint> found = record::read_checkpoint(extension_path(output));
+  std::optional<record::Checkpoint> found = record::read_checkpoint(record::extension_path(output));
   if (!found) return std::nullopt;
   const Scenario stored = stored_like(scenario, *found, output);
   const bool fits = differ_only_in_length(stored, scenario) &&

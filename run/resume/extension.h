@@ -25,8 +25,6 @@
 
 namespace consim::run {
 
-using record::extension_path;
-
 /// Returns why the steps of a run depend on its length, or an empty string if they don't.
 std::string obstacle_to_extension(const scenarios::Scenario& scenario);
 

@@ -38,8 +38,8 @@ const std::vector<Quantity> kAccuracy = {parse_quantity("test_accuracy")};
 
 BOOST_AUTO_TEST_CASE(seeds_are_averaged_after_equal_steps_and_keep_their_last_values) {
   const results::ResultFile a = run_with(0.1, 4, 1), b = run_with(0.3, 3, 2);
-  const RunChart made =
-      chart_of({{&a, "ring"}, {&b, "ring"}}, {.values = kAccuracy, .against = Progress::kTime});
+  const RunChart made = chart_of({{&a, "ring"}, {&b, "ring"}},
+                                 {.values = kAccuracy, .against = Progress{"simulated_time"}});
   const Curve& curve = made.chart.at(0, 0).front();
   check(curve.x, {0, 15, 30, 35});
   check(curve.y, {20, 30, 40, 45});
@@ -67,7 +67,7 @@ BOOST_AUTO_TEST_CASE(an_end_between_the_evaluations_of_another_seed_counts) {
   results::ResultFile b = run_with(0.3, 3, 1);
   b.evaluations.back().step = 14;
   const RunChart made =
-      chart_of({{&a, ""}, {&b, ""}}, {.values = kAccuracy, .against = Progress::kStep});
+      chart_of({{&a, ""}, {&b, ""}}, {.values = kAccuracy, .against = Progress{"step"}});
   check(made.chart.at(0, 0).front().x, {0, 10, 17});
   check(made.chart.at(0, 0).front().y, {20, 30, 40});
 }
