@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "analysis/topology_facts.h"
+#include "base/c_locale.h"
 #include "base/errors.h"
 #include "base/joined.h"
 #include "sim/results/metric_columns.h"
@@ -179,10 +180,8 @@ std::optional<std::size_t> place_of(const std::string& which,
                                     const std::vector<std::string>& parts) {
   const auto named = std::ranges::find(parts, which);
   if (named != parts.end()) return static_cast<std::size_t>(named - parts.begin());
-  std::size_t place = 0;
-  const auto [end, error] = std::from_chars(which.data(), which.data() + which.size(), place);
-  const bool whole = error == std::errc() && end == which.data() + which.size();
-  return whole && place < parts.size() ? std::optional(place) : std::nullopt;
+  const auto place = base::parse_number<std::size_t>(which);
+  return place && *place < parts.size() ? place : std::nullopt;
 }
 
 std::optional<std::size_t> place_in(const ResultFile& file, const Quantity& quantity) {

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <boost/math/distributions/students_t.hpp>
-#include <charconv>
 #include <cmath>
 #include <functional>
 #include <iterator>
@@ -12,6 +11,7 @@
 #include <map>
 
 #include "analysis/statistics.h"
+#include "base/c_locale.h"
 #include "base/joined.h"
 #include "base/quantity.h"
 #include "base/text_table.h"
@@ -182,10 +182,7 @@ std::vector<std::string> CurveNotes::texts() const {
 }
 
 std::optional<double> magnitude_of(const std::string& label) {
-  double value = 0;
-  const char* end = label.data() + label.size();
-  const auto [rest, error] = std::from_chars(label.data(), end, value);
-  if (error == std::errc() && rest == end) return value;
+  if (const auto number = base::parse_number<double>(label)) return number;
   if (const auto rate = base::parse_bandwidth(label)) return rate->bytes_per_second;
   if (const auto size = base::parse_bytes(label)) return static_cast<double>(size->count);
   if (const auto time = base::parse_duration(label)) return base::seconds(*time);

@@ -1,13 +1,13 @@
 #include "analysis/run_chart.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <map>
 #include <optional>
 
 #include "analysis/result_table.h"
 #include "analysis/statistics.h"
+#include "base/c_locale.h"
 #include "base/errors.h"
 #include "base/option_names.h"
 
@@ -85,21 +85,16 @@ Axis axis_of(const Quantity& quantity, bool logarithmic) {
   return {.label = title_of(quantity), .logarithmic = logarithmic, .bytes = is_bytes(quantity)};
 }
 
-std::optional<double> number(const std::string& text) {
-  double value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  const bool whole = error == std::errc() && end == text.data() + text.size();
-  return whole ? std::optional(value) : std::nullopt;
-}
-
 // The axis is numeric if all values are plain numbers. Otherwise it is categorical, in order of
 // appearance, or sorted by value if they have units.
 Axis axis_of(const KeyAxis& key, const std::vector<ChartRun>& runs) {
   Axis axis{.label = key.label.empty() ? key.key : key.label};
   for (const ChartRun& run : runs)
     if (std::ranges::find(axis.names, run.key) == axis.names.end()) axis.names.push_back(run.key);
-  if (std::ranges::all_of(axis.names, [](const auto& name) { return number(name).has_value(); }))
-    axis.names.clear();
+  const auto is_number = [](const auto& name) {
+    return base::parse_number<double>(name).has_value();
+  };
+  if (std::ranges::all_of(axis.names, is_number)) axis.names.clear();
   std::ranges::stable_sort(axis.names, {}, [&](const std::string& name) {
     return std::pair(!key.last.empty() && name == key.last, magnitude_of(name));
   });
@@ -135,7 +130,8 @@ class Builder {
     for (const ChartRun* seed : seeds) {
       if (!seed->file->summary.is_complete()) continue;
       const auto name = std::ranges::find(x_.names, seed->key) - x_.names.begin();
-      const double x = x_.names.empty() ? *number(seed->key) : static_cast<double>(name);
+      const double x =
+          x_.names.empty() ? *base::parse_number<double>(seed->key) : static_cast<double>(name);
       if (const auto y = quantity_of(*seed->file, value))
         values[x].push_back(shown_factor(value) * *y);
       else

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <charconv>
 #include <filesystem>
 #include <memory>
 
@@ -14,6 +13,7 @@
 #include "apps/run_summary.h"
 #include "apps/terminal/print.h"
 #include "apps/terminal/progress.h"
+#include "base/c_locale.h"
 #include "base/cores.h"
 #include "base/quantity.h"
 #include "run/forecast.h"
@@ -34,12 +34,11 @@ struct StudyCommandOptions {
 
 // Reads "0.25" or "1/4".
 double fraction_in(const std::string& option, const std::string& text) {
-  double value = 0, divisor = 1;
-  const char* const last = text.data() + text.size();
-  std::from_chars_result read = std::from_chars(text.data(), last, value);
-  if (read.ec == std::errc() && read.ptr != last && *read.ptr == '/')
-    read = std::from_chars(read.ptr + 1, last, divisor);
-  if (read.ec == std::errc() && read.ptr == last) return value / divisor;
+  const std::size_t slash = text.find('/');
+  const auto value = base::parse_number<double>(text.substr(0, slash));
+  const auto divisor =
+      base::parse_number<double>(slash == std::string::npos ? "1" : text.substr(slash + 1));
+  if (value && divisor) return *value / *divisor;
   reject_option(option, fmt::format("found \"{}\"", text),
                 "expected numbers such as 0.25 or 1/4, separated by commas");
 }

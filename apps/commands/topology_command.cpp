@@ -15,6 +15,7 @@
 #include "apps/one_network.h"
 #include "apps/run_summary.h"
 #include "apps/terminal/print.h"
+#include "base/errors.h"
 #include "base/printable.h"
 #include "run/results/exports.h"
 #include "run/timing/topology_ranking.h"
@@ -96,7 +97,7 @@ struct GossipOptions {
   std::string collective = "nccl";
   std::string message_size;  ///< empty: the size of the model, or of ResNet-20
   std::string step_time;     ///< empty: the model's time on the device, or 0
-  SingleModel network;       ///< without a model: none
+  SingleModel network;       ///< its model may be empty
   int gossip_rounds = 1;
 };
 
@@ -192,15 +193,10 @@ std::vector<topologies::TopologySpec> parse_specs(const TopologyOptions& options
   std::vector<topologies::TopologyOption> overrides;
   if (!options.mixing.empty()) overrides.push_back({"mixing", options.mixing});
   std::vector<topologies::TopologySpec> specs;
-  std::vector<base::Problem> problems;
-  for (const std::string& text : options.specs) {
-    try {
-      specs.push_back(topologies::parse_topology_spec(text, overrides));
-    } catch (const base::InputError& error) {
-      problems.insert(problems.end(), error.problems().begin(), error.problems().end());
-    }
-  }
-  if (!problems.empty()) throw base::InputError(std::move(problems));
+  base::AllProblems problems;
+  for (const std::string& text : options.specs)
+    problems.of([&] { specs.push_back(topologies::parse_topology_spec(text, overrides)); });
+  problems.throw_if_any();
   return specs;
 }
 

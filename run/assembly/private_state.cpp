@@ -94,20 +94,17 @@ void require_unmixed(const Scenario& scenario, const PhaseParts& phase,
   }
 }
 
-std::string inherited(const std::string& what, const std::string& advice) {
-  return fmt::format("cluster.clients: a sampled client inherits {} from another client; {}", what,
-                     advice);
-}
-
 std::string unsent_note(const Scenario& scenario, const Assembly& parts, std::size_t i) {
   const PhaseParts& phase = parts.phases[i];
   const SentVariables sent(phase);
-  const std::string advice = fmt::format("if it is private, list it in {}", kTensorsKey);
   const bool is_custom = sim::is_users_own(phase.algorithm.rule);
   for (const sim::ParameterBlock& block : parts.machine.learner->layout().blocks)
     if (is_custom && !sent.has_model() && !scenario.cluster.client_state.has(block) &&
         sent.carrier_of(block).empty())
-      return inherited(block.name + ", which the rule never sends,", advice);
+      return fmt::format(
+          "cluster.clients: a sampled client inherits {}, which the rule never sends, from another "
+          "client; if it is private, list it in {}",
+          block.name, kTensorsKey);
   return "";
 }
 

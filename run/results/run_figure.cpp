@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <filesystem>
 #include <optional>
@@ -14,6 +13,7 @@
 #include "analysis/run_chart.h"
 #include "analysis/timeline.h"
 #include "analysis/topology_facts.h"
+#include "base/c_locale.h"
 #include "base/description/overrides.h"
 #include "base/errors.h"
 #include "base/joined.h"
@@ -149,17 +149,15 @@ analysis::Range shown_range(const FigureRequest& options) {
   if (options.values.size() > 1)
     reject_argument("--ylim", "can't be used with several values",
                     base::spelled({"expected one --value", "expected one value"}));
-  analysis::Range range;
-  const auto read = [](std::string_view part, double& value) {
+  const auto read = [](std::string_view part) {
     part.remove_prefix(std::min(part.find_first_not_of(" +"), part.size()));
-    const auto [end, error] = std::from_chars(part.data(), part.data() + part.size(), value);
-    return error == std::errc() && end == part.data() + part.size();
+    return base::parse_number<double>(part);
   };
   const std::string_view text = options.shown;
-  if (const std::size_t colon = text.find(':');
-      colon != std::string::npos && read(text.substr(0, colon), range.low) &&
-      read(text.substr(colon + 1), range.high) && range.low < range.high)
-    return range;
+  if (const std::size_t colon = text.find(':'); colon != std::string::npos) {
+    const auto low = read(text.substr(0, colon)), high = read(text.substr(colon + 1));
+    if (low && high && *low < *high) return {*low, *high};
+  }
   reject_argument(
       "--ylim", fmt::format("found \"{}\"", options.shown),
       "expected the minimum and maximum y, such as " + base::spelled({"80:95", "(80, 95)"}));

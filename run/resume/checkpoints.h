@@ -35,7 +35,6 @@ std::optional<results::ResultFile> ended_result(const std::filesystem::path& out
 /// of the input files of the first `phases` phases.
 record::CheckpointTexts checkpoint_texts(const scenarios::Scenario& scenario, const Assembly& parts,
                                          std::size_t phases, const Programs& programs);
-using record::text_of;
 Programs programs_of(const record::CheckpointTexts& texts);
 
 /// Returns whether the data, model, graphs, mixing weights and reference runs of the first `phases`
