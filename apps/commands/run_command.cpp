@@ -127,7 +127,8 @@ run::RunSummary launch(const scenarios::Scenario& scenario, const run::RunOption
     return execute_script(scenario, run_options,
                           std::filesystem::path(run_options.output).replace_extension("log"));
   if (options.threads != base::usable_cores() || options.device != "auto")
-    run_options.notes->add("--threads and --device have no effect, since the script chooses them");
+    run_options.notes->add(
+        {"--threads and --device have no effect, since the script chooses them"});
   note_folder(options, run_options.output);
   run::RunOptions on_all_gpus = run_options;
   on_all_gpus.device = "auto";
