@@ -1,4 +1,4 @@
-# The module that converts SVG figures to PDF and PNG, loaded on demand (apps/write_file.h).
+# The module that converts SVG figures to PDF and PNG, loaded on demand (run/results/exports.h).
 consim_add_module(svg
   KIND MODULE
   SOURCES module.cpp
