@@ -135,14 +135,6 @@ class Step:
     def clients(self) -> int:
         """Total number of clients, sampled or not."""
 
-    per_rate = div_lr
-
-    per_last_rate = div_last_lr
-
-    change_of_rate = lr_ratio
-
-    common_random = shared_random
-
     def loss(self, parameters: Any) -> float:
         """
         Returns the loss on the node's mini-batch of this step, in training mode.
@@ -179,10 +171,6 @@ class Message:
         """
         Position of the sender among the node's senders in ascending order, from 0.
         """
-
-    @property
-    def place(self) -> int:
-        """Former name of `index`."""
 
     @property
     def weight(self) -> float:
@@ -244,18 +232,6 @@ class Outbox:
 
     def normalize(self, out: Variable, a: Variable) -> None:
         """Scales to unit norm: out ← a / ‖a‖₂."""
-
-    def greatest(self, out: Variable, a: Variable, b: Variable, least: float = 0.0) -> None:
-        """Former name of `maximum`."""
-
-    def over_root(self, out: Variable, a: Variable, b: Variable, least: float = 0.0) -> None:
-        """Former name of `div_sqrt`."""
-
-    forget = zero
-
-    product = multiply
-
-    unit = normalize
 
     def call(self, function: Callable[..., object], reads: Sequence[Variable | Term] = (), writes: Sequence[Variable] = (), by_name: bool = False) -> None:
         """
@@ -444,11 +420,22 @@ class SweepNotes:
 
     def take_variants(self) -> list[str]: ...
 
+class SweepRequest:
+    def __init__(self, file: str, arguments: dict | None = None, base: dict | None = None) -> None: ...
+
+    def completed(self, folder: str, set: dict, params: dict, has_model: bool, codes: Mapping[str, tuple[int, bool]]) -> SweepRequest: ...
+
+    @property
+    def folder(self) -> str: ...
+
 class Sweep:
-    def __init__(self, file: str, text: str | None, base_text: str | None, folder: str, set: dict, params: dict, parts_of: object | None, has_model: bool, retry_failed: bool, overwrite: bool, study: Study | None, codes: Mapping[str, tuple[int, bool]], arms_last: bool = False, keep_outdated: bool = False, is_retimed: bool = False) -> None: ...
+    def __init__(self, sweep: SweepRequest, parts_of: object | None, codes: Mapping[str, tuple[int, bool]], retry_failed: bool, overwrite: bool, keep_outdated: bool) -> None: ...
 
     @property
     def is_tuning(self) -> bool: ...
+
+    @property
+    def tunes_on_local_tests(self) -> bool: ...
 
     def notes(self) -> list[Note]: ...
 
@@ -456,7 +443,7 @@ class Sweep:
 
     def claim_ready(self, slots: int) -> dict: ...
 
-    def end(self, number: int, status: str) -> None: ...
+    def end(self, number: int, status: str, error: str) -> None: ...
 
     def is_over(self) -> bool: ...
 
@@ -496,7 +483,26 @@ class GpuAssignment:
 
     def release(self, job: int) -> None: ...
 
-class StudyOptions:
+class CriterionOptions:
+    @property
+    def metric(self) -> str: ...
+
+    @metric.setter
+    def metric(self, arg: str, /) -> None: ...
+
+    @property
+    def goal(self) -> str: ...
+
+    @goal.setter
+    def goal(self, arg: str, /) -> None: ...
+
+    @property
+    def tolerance(self) -> str: ...
+
+    @tolerance.setter
+    def tolerance(self, arg: str, /) -> None: ...
+
+class StudyOptions(CriterionOptions):
     def __init__(self) -> None: ...
 
     @property
@@ -524,12 +530,6 @@ class StudyOptions:
     def seeds(self, arg: int, /) -> None: ...
 
     @property
-    def metric(self) -> str: ...
-
-    @metric.setter
-    def metric(self, arg: str, /) -> None: ...
-
-    @property
     def has_local_tests(self) -> bool: ...
 
     @has_local_tests.setter
@@ -553,18 +553,6 @@ class StudyOptions:
     @ddp_learning_rate.setter
     def ddp_learning_rate(self, arg: float | None) -> None: ...
 
-    @property
-    def goal(self) -> str: ...
-
-    @goal.setter
-    def goal(self, arg: str, /) -> None: ...
-
-    @property
-    def tolerance(self) -> str: ...
-
-    @tolerance.setter
-    def tolerance(self, arg: str, /) -> None: ...
-
 class Study:
     def __init__(self, scenario: str, file: str, set: dict, rule: object | None, has_model: bool, options: StudyOptions, folder: str, batch_size: int | None = None) -> None: ...
 
@@ -572,16 +560,7 @@ class Study:
     def notes(self) -> list[str]: ...
 
     @property
-    def folder(self) -> str: ...
-
-    @property
-    def sweep_file(self) -> str: ...
-
-    @property
-    def sweep_text(self) -> str: ...
-
-    @property
-    def base_text(self) -> str: ...
+    def sweep(self) -> SweepRequest: ...
 
     def has_caused(self, note: Note) -> bool: ...
 
@@ -593,7 +572,7 @@ class Study:
 
     def text(self) -> str: ...
 
-class ComparisonOptions:
+class ComparisonOptions(CriterionOptions):
     def __init__(self) -> None: ...
 
     @property
@@ -633,24 +612,6 @@ class ComparisonOptions:
     def seeds(self, arg: int, /) -> None: ...
 
     @property
-    def metric(self) -> str: ...
-
-    @metric.setter
-    def metric(self, arg: str, /) -> None: ...
-
-    @property
-    def goal(self) -> str: ...
-
-    @goal.setter
-    def goal(self, arg: str, /) -> None: ...
-
-    @property
-    def tolerance(self) -> str: ...
-
-    @tolerance.setter
-    def tolerance(self, arg: str, /) -> None: ...
-
-    @property
     def complete(self) -> bool: ...
 
     @complete.setter
@@ -662,12 +623,7 @@ class ComparisonOptions:
     @defaults.setter
     def defaults(self, arg: bool, /) -> None: ...
 
-class GivenMethods:
-    pass
-
-def given_methods(source: tuple[str, str | None, str | None], set: dict, params: dict, has_model: bool, ruled: Sequence[str], batch_size: int | None = None) -> GivenMethods: ...
-
-def compare(given: GivenMethods, options: ComparisonOptions, folder: str, code_of: Callable, execute: Callable) -> tuple[str, str]: ...
+def compare(sweep: SweepRequest, options: ComparisonOptions, batch_size: int | None, code_of: Callable, execute: Callable) -> tuple[str, str]: ...
 
 def is_noise_of_trials(note: Note) -> bool: ...
 
@@ -774,7 +730,7 @@ def trace(result: str, output: str, overwrite: bool) -> int: ...
 
 def report(results: Sequence[str], output: str, labels: Sequence[str], overwrite: bool, warn: object) -> None: ...
 
-def export(results: Sequence[str], outputs: Sequence[str], node: int | None, overwrite: bool, write_script: object, warn: object) -> tuple: ...
+def export(results: Sequence[str], outputs: Sequence[str], node: int | None, overwrite: bool, warn: object) -> tuple: ...
 
 class EvaluationOptions:
     def __init__(self) -> None: ...
@@ -831,15 +787,17 @@ def data_frame(paths: Sequence[str], values: Sequence[str], over_seeds: bool) ->
 
 def tabulate(results: Sequence[str], values: Sequence[str], options: Sequence[str], labels: Sequence[str], warn: object) -> tuple: ...
 
-def add_notes(path: str, notes: Sequence[str]) -> None: ...
-
 def notes(path: str) -> list[str]: ...
 
 def find_metric(metrics: Sequence[str], name: str) -> int | None: ...
 
 def explain(path: str, what_if: bool) -> tuple: ...
 
-def mixed_numerics(paths: Sequence[str]) -> str: ...
+def mixed_numerics(paths: Sequence[str | os.PathLike]) -> str: ...
+
+def clients_in(scenario: str) -> int: ...
+
+def mode_of(column: str) -> str: ...
 
 def status(path: str) -> str: ...
 
@@ -919,6 +877,15 @@ def copy_blocks(targets: Sequence[int], sources: Sequence[int], sizes: Sequence[
     """
     Copies blocks of these sizes in bytes between addresses that the caller has checked.
     """
+
+class ReplayState(enum.Enum):
+    NEEDS_CALLS = 0
+
+    FINISHED = 1
+
+    DEADLOCKED = 2
+
+    TIME_EXHAUSTED = 3
 
 class ScriptRun:
     """The run of a launched script: run/script.h and sim/kernel/replay.h."""
@@ -1119,43 +1086,6 @@ class RunOptions:
     @begin_from.setter
     def begin_from(self, arg: Sequence[str | os.PathLike], /) -> None: ...
 
-class RunSummary:
-    """How a run has ended: run/options.h."""
-
-    @property
-    def status(self) -> str: ...
-
-    @property
-    def reason(self) -> str: ...
-
-    @property
-    def output(self) -> pathlib.Path: ...
-
-    @property
-    def nodes(self) -> int: ...
-
-    @property
-    def steps(self) -> int: ...
-
-    @property
-    def simulated_seconds(self) -> float: ...
-
-    @property
-    def host_seconds(self) -> float: ...
-
-    @property
-    def samples_per_second(self) -> float: ...
-
-    @property
-    def trajectory_hash(self) -> int: ...
-
-    @property
-    def was_reused(self) -> bool: ...
-
-    def __getstate__(self) -> dict: ...
-
-    def __setstate__(self, arg: dict, /) -> None: ...
-
 class Forecast:
     """What a run needs: run/forecast.h."""
 
@@ -1182,7 +1112,7 @@ class ResolvedRun:
 
     def __init__(self, request: RunRequest) -> None: ...
 
-    def execute(self, options: RunOptions, notes: Notes, *, progress: Callable[[int, int], None] | None = None, callbacks: consim._task.protocols.Callbacks | None = None, marker: str | None = None) -> RunSummary: ...
+    def execute(self, options: RunOptions, notes: Notes, *, progress: Callable[[int, int], None] | None = None, callbacks: consim._task.protocols.Callbacks | None = None, marker: str | None = None) -> dict[str, Any]: ...
 
     def estimate(self, options: RunOptions) -> Forecast: ...
 
