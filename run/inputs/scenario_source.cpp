@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <filesystem>
+#include <optional>
 #include <utility>
 
 #include "base/errors.h"
@@ -34,6 +35,24 @@ std::string announced_text(const std::string& result, const CodeNotice& announce
   return text;
 }
 
+// A sweep stores a copy of each run's scenario beside its result. If `file` is such a copy from an
+// earlier version, returns its migrated text.
+std::optional<std::string> migrated_copy(const std::string& file) {
+  const std::filesystem::path result = std::filesystem::path(file).replace_extension(".h5");
+  std::error_code absent;
+  if (!std::filesystem::is_regular_file(file, absent) || !std::filesystem::exists(result, absent))
+    return std::nullopt;
+  std::optional<std::string> text;
+  base::AllProblems ignored;  // beside an unreadable result, it counts as the user's own file
+  ignored.of([&] {
+    const results::ResultFile stored = results::read_description(result);
+    if (scenarios::named_text(file).text.ends_with(stored.scenario) &&
+        needs_migration(stored.scenario, StoredRun(stored).scenario()))
+      text = runnable_text(stored);
+  });
+  return text;
+}
+
 }  // namespace
 
 bool is_result_file(const std::string& file) {
@@ -46,6 +65,7 @@ scenarios::NamedText read_any(const std::string& file, const CodeNotice& announc
     return {std::filesystem::absolute(file), std::move(text)};
   }
   reject_sweep_file(file);
+  if (auto text = migrated_copy(file)) return {std::filesystem::absolute(file), std::move(*text)};
   return scenarios::named_text(file, std::filesystem::current_path());
 }
 
@@ -65,6 +85,8 @@ scenarios::Scenario load_any(const std::string& file, const std::vector<std::str
                              std::vector<std::string>& notes, const CodeNotice& announce) {
   if (!is_result_file(file)) {
     reject_sweep_file(file);
+    if (const auto text = migrated_copy(file))
+      return scenarios::parse_scenario(*text, {.file = file}, overrides, &notes);
     return scenarios::load_scenario(file, overrides, &notes);
   }
   const std::string text = announced_text(file, announce);

@@ -33,7 +33,7 @@ std::vector<std::string> notes_on_stored_inputs(const std::string& result,
                                                 const scenarios::Scenario& scenario,
                                                 bool has_overrides);
 
-/// Loads the scenario. `notes` receives those on renamed keys and on a result's inputs.
+/// Loads the scenario. `notes` receives those on replaced keys and on a result's inputs.
 scenarios::Scenario load_any(const std::string& file, const std::vector<std::string>& overrides,
                              std::vector<std::string>& notes, const CodeNotice& announce);
 

@@ -32,7 +32,10 @@ class Continued(program.ProgramTest):
                     self.assertEqual(file.attrs["status"], b"complete")
                     self.assertIn(b"from step", file.attrs["continued_by"])
                     last = [file["steps"][column][-1] for column in ("train_loss", "consensus_distance")]
-                    numpy.testing.assert_array_equal(last, LAST_STEPS[archive][name])
+                    loss, distance = LAST_STEPS[archive][name]
+                    self.assertEqual(last[0], loss)
+                    # The distance is summed in the order in which the nodes end the step, which depends on the clock.
+                    numpy.testing.assert_allclose(last[1], distance, rtol=1e-13)
                     self.assertTrue((numpy.diff(file["steps/simulated_time"]) >= 0).all())
 
     def test_each_ends_with_its_own_values(self):

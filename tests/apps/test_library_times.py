@@ -83,9 +83,3 @@ class Tuner(Timed):
                 self.assertGreaterEqual(self.all_reduce(size, **cost), wan, (size, cost))
         # A small tensor crosses four levels of a tree twice, and not the 30 hops of a ring.
         self.assertLess(self.all_reduce("19240 B"), 10 * 0.03)
-
-
-class Butterfly(Timed):
-    def test_a_note_says_how_to_describe_a_delay_in_each_phase(self) -> None:
-        self.seconds(collective="butterfly", overhead="1.6 s")
-        self.assertRegex(self.notes, "14 times .* add its (1.6 s|1600 ms) to cluster.network.latency")

@@ -3,6 +3,7 @@
 import csv
 import os
 import re
+import shutil
 import subprocess
 import sys
 import unittest
@@ -140,6 +141,14 @@ class Released(program.ProgramTest):
                 self.assertEqual(list(begun["steps"][column])[-1], list(kept["steps"][column])[-1], column)
             self.assertEqual(list(begun["steps/train_loss"]), list(kept["steps/train_loss"]))
 
+    def test_the_scenario_that_a_sweep_has_stored_beside_a_result_means_what_the_result_does(self):
+        stem = self.folders[-1] / "tuned" / "dsgd,learning_rate=0.02,seed=1"
+        copy, result = (self.run_ok("validate", f"{stem}.{kind}", "--print").stdout for kind in ("toml", "h5"))
+        self.assertEqual(copy, result)
+        self.assertIn("minimum = 0.1", copy)
+        own = shutil.copy(f"{stem}.toml", self.folder / "own.toml")
+        self.assertIn("mixing_scale.least: unknown key", program.consim("validate", own).stderr)
+
     def test_they_are_references_of_targets(self):
         free = self.folders[-1] / "tuned" / "dsgd,learning_rate=0.02,seed=1"
         control = f"algorithm.control={{kind='fraction_of_max',fraction=0.5,reference='{free}.h5'}}"
@@ -203,7 +212,7 @@ class RenamedAxes(program.ProgramTest):
         self.assertEqual(len(after), 8)
         self.assertTrue(before.items() <= after.items())
         rows = {row["row"]: row["runs"] for row in csv.DictReader(self.table().splitlines())}
-        self.assertEqual(rows, {f"{kind}, fragments={count}": "2" for kind in ("alie", "ipm") for count in (2, 3)})
+        self.assertEqual(rows, {f"fragments={count}, {kind}": "2" for kind in ("alie", "ipm") for count in (2, 3)})
 
 
 class PausedBy5e45d5a9(program.ProgramTest):

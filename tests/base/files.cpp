@@ -29,7 +29,7 @@ BOOST_AUTO_TEST_CASE(a_file_is_read_whole_up_to_its_bound) {
   const auto file = folder.write("large", text);
   BOOST_TEST((read_text_file(file, text.size()) == text));
   BOOST_TEST(problem(file, text.size() - 1) ==
-             file.string() + ": is larger than the limit of 3145727 bytes");
+             file.string() + ": is larger than the limit of 3145727 B");
   BOOST_TEST(problem(file, 2 << 20) == file.string() + ": is larger than the limit of 2 MiB");
   BOOST_TEST(read_text_file(folder.write("empty", ""), 1).empty());
 }
@@ -39,7 +39,7 @@ BOOST_AUTO_TEST_CASE(what_is_no_file_is_told_and_devices_are_bounded) {
   BOOST_TEST(problem(folder.path(), 10) == folder.path().string() + ": is a directory, not a file");
   const std::string missing = (folder.path() / "missing").string();
   BOOST_TEST(problem(missing, 10) == missing + ": can't be read: No such file or directory");
-  BOOST_TEST(problem("/dev/zero", 10) == "/dev/zero: is larger than the limit of 10 bytes");
+  BOOST_TEST(problem("/dev/zero", 10) == "/dev/zero: is larger than the limit of 10 B");
 }
 
 // Folders for a while.

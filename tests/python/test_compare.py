@@ -85,8 +85,8 @@ class Comparisons(InFolder):
         self.assertIn("default cluster", " ".join(notes))
 
     def test_a_comparison_and_a_study_show_the_notes_on_times_of_a_single_run(self):
-        # The butterfly is unchecked, and neither the link, the bucket, the window nor the jitter has an effect.
-        network = {"link": "ethernet-10g", "collective": "butterfly", "bucket": "1 GB", "window": "1 GB"}
+        # The butterfly is unchecked, and neither the link, the bucket, the timeout nor the jitter has an effect.
+        network = {"link": "ethernet-10g", "collective": "butterfly", "bucket": "1 GB", "loss": {"timeout": "1 s"}}
         cluster = {**SLOW, "jitter": {"kind": "lognormal", "sigma": 0}, "network": {**SLOW["network"], **network}}
         with open("ring.toml", "w") as file:
             file.write(consim._engine.toml({**QUADRATIC, "cluster": cluster, "optimizer": {"learning_rate": 0.05}}))

@@ -325,10 +325,10 @@ const WrongKeys kContradictions[] = {
      "f.toml:7:48: cluster.stragglers.slow.x: the key isn't a node index; expected 0, 1, …"},
     {RING QUADRATIC
      "[cluster]\noutages = { kind = 'scheduled', list = [{ node = 4, from = '1 s', to = '2 s' }] }",
-     "f.toml:7:46: cluster.outages.list.0.node: there is no node 4; expected 0 to 3"},
+     "f.toml:7:50: cluster.outages.list.0.node: there is no node 4; expected 0 to 3"},
     {RING QUADRATIC
      "[cluster]\noutages = { kind = 'scheduled', list = [{ node = 1, from = '2 s', to = '1 s' }] }",
-     "f.toml:7:68: cluster.outages.list.0.to: found 1 s; expected a time after `from`"},
+     "f.toml:7:72: cluster.outages.list.0.to: found 1 s; expected a time after `from`"},
     {RING QUADRATIC "[cluster.network]\nloss = { probability = 1.0 }",
      "f.toml:7:24: cluster.network.loss.probability: found 1.0; expected a number in [0, 0.9]"},
     {RING QUADRATIC "[cluster]\nstragglers = { kind = 'nodes', slow = { 4 = 2 } }",
