@@ -57,7 +57,7 @@ PACKAGES = [
     (r"lapacke?\.h", "LAPACK"), (r"cblas\.h|openblas", "OpenBLAS"), (r"librsvg/|cairo", "librsvg"), (r"mpi\.h", "MPI"), (r"nanobind/", "nanobind"), (r"nlohmann/", "JSON"),
 ]
 # What comes with the compiler and the operating system.
-SYSTEM = re.compile(r"[a-z0-9_]+$|sys/[a-z]+\.h$|(x86|imm|xmm|emm)intrin\.h$|gnu/libc-version\.h$|(dlfcn|fnmatch|link|spawn|malloc|fcntl|unistd|signal|pthread|sched|time|errno)\.h$")
+SYSTEM = re.compile(r"[a-z0-9_]+$|sys/[a-z]+\.h$|(x86|imm|xmm|emm)intrin\.h$|gnu/libc-version\.h$|(dlfcn|fnmatch|iconv|link|spawn|malloc|fcntl|unistd|signal|pthread|sched|time|errno)\.h$")
 INCLUDE = re.compile(r'\s*#\s*include\s*([<"])([^>"]+)[>"]')
 
 

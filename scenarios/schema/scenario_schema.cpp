@@ -479,6 +479,7 @@ Fields<ClusterConfig> client_keys() {
 
 }  // namespace
 
+// Long: a flat list of keys.
 Format<ClusterConfig> cluster_format() {
   Fields<ClusterConfig> fields;
   fields

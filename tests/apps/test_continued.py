@@ -1,8 +1,8 @@
 """Runs that revisions ddd03a7 and 6de78700 were stopped in are resumed, and end with those revisions' numbers.
 
-There is one for each algorithm, and for what else a checkpoint can hold. If a value here differs, stored results can't be
-compared with new ones: raise the version in base/numerics_version.h and say in run/resume/numerics.cpp what is
-different.
+There is one for each algorithm, and for what else a checkpoint can hold. If a value here differs, stored results
+can't be compared with new ones: raise the version in base/numerics_version.h and say in run/resume/numerics.cpp what
+is different.
 """
 
 import json
@@ -24,7 +24,7 @@ class Continued(program.ProgramTest):
         for name, reached in hashes.items():
             with self.subTest(name):
                 done = self.run_ok("run", stored / f"{name}.toml", "-o", stored / f"{name}.h5", "--resume", "--json")
-                self.assertRegex(done.stderr, "is from consim 0.1.0 .*may compute different results: its numerics version")
+                self.assertRegex(done.stderr, "is from consim 0.1.0 .*may compute different results: its numerics")
                 self.assertNotIn("starts over", done.stderr)
                 if name in same_times:
                     self.assertEqual(json.loads(done.stdout)["trajectory_hash"], reached)

@@ -76,7 +76,7 @@ class Members(program.ProgramTest):
 
     def test_with_momentum_that_all_share_newcomers_stay_with_the_others(self):
         for kind in ("diloco", "slowmo", "streaming_diloco"):
-            keys = "fragments=1,delay=0," if kind == "streaming_diloco" else "base='local_sgd'," if kind == "slowmo" else ""
+            keys = {"streaming_diloco": "fragments=1,delay=0,", "slowmo": "base='local_sgd',"}.get(kind, "")
             found = self.result(LATE, f"algorithm={{{keys}kind='{kind}',period=4}}")
             with self.subTest(kind):
                 numpy.testing.assert_array_equal(found["x"][2:], numpy.tile(found["x"][1], (4, 1)))

@@ -110,7 +110,8 @@ class Comparisons(InFolder):
                 self.assertEqual(said.count("no effect"), 4, said)
 
     def test_a_method_that_is_never_trained_has_the_notes_on_its_time(self):
-        arms = {"slow": {"algorithm.kind": "allreduce", "cluster.network": {"latency": "9 s", "collective": "butterfly"}}}
+        network = {"latency": "9 s", "collective": "butterfly"}
+        arms = {"slow": {"algorithm.kind": "allreduce", "cluster.network": network}}
         answer = consim.compare(QUADRATIC, arms=arms, **SMALL, output_dir="out")
         self.assertEqual(list(self.folder.glob("out/*/slow-*-test*")), [])
         self.assertRegex(" ".join(answer.caveats), "slow: the butterfly all-reduce was checked with")

@@ -366,12 +366,12 @@ class StoredResults(unittest.TestCase):
         self.assertEqual(resumed.summary["trajectory_hash"], run().summary["trajectory_hash"])
 
     def test_a_changed_environment_variable_of_a_rule_gets_a_warning(self):
-        text = "import os\nclass rule(consim.Rule):\n def skip_exchanges(self, step): return os.environ['SKIP'] == 'yes'"
+        text = "import os\nclass rule(consim.Rule):\n def skip_exchanges(self, step): return os.environ['SKIP'] == 'on'"
         how = {"rule": program(text)["rule"], "set": {"run.steps": 2}, "output": self.folder / "run.h5", "resume": True}
         self.addCleanup(os.environ.pop, "SKIP")
         os.environ["SKIP"] = "no"
         consim.run("quadratic-ring", **how)
-        os.environ["SKIP"] = "yes"
+        os.environ["SKIP"] = "on"
         with self.assertWarnsRegex(UserWarning, "environment variables"):
             consim.run("quadratic-ring", **how)
 
