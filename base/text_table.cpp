@@ -95,13 +95,18 @@ std::optional<int> TextTable::find_header(const std::function<bool(const TextTab
   const auto is_value = [&](const Field& field) {
     return split_number_and_unit(field.text).has_value();
   };
+  const auto is_unit = [](const Field& field) {
+    return field.text.empty() || field.text == "-" || !read_unit(field.text).usual.empty();
+  };
   Lines header = lines_;
   std::optional<int> titles;
   std::optional<std::size_t> numbers;  // offset of the first line of numbers
   bool is_row = false;                 // whether the header so far is no comment
   bool is_closed = false;              // whether values follow it
   for (int rows = 0; rows <= kMaxTitles && !(is_row && is_closed) && next(!is_row);) {
-    const bool has_values = std::ranges::any_of(row_, is_value);
+    // A row of units below the header must not replace it.
+    const bool has_values = std::ranges::any_of(row_, is_value) ||
+                            (is_row && row_.size() > 1 && std::ranges::all_of(row_, is_unit));
     const bool may_be_header = !titles || !(is_comment() ? is_closed : has_values);
     if (may_be_header && is_header(*this)) {
       header = lines_;

@@ -93,7 +93,10 @@ std::vector<OverrideColumn> override_columns(const std::vector<std::string>& hea
     if (!heading.unit.empty() && heading.is_plain && time_column_rank(name) == 0 &&
         !is_known_key(column.key))
       column = {k, key_of_column(heading.name, names), ' ' + heading.unit};
-    if (column.key.empty())
+    if (column.key.empty() && !heading.unread.empty() &&
+        !key_of_column(heading.name, names).empty())
+      ignored.push_back(fmt::format(R"({} ("{}" is no known unit))", name, heading.unread));
+    else if (column.key.empty())
       ignored.push_back(name);
     else if (keys.insert(column.key).second)
       columns.push_back(column);

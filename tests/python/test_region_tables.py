@@ -151,7 +151,7 @@ class Files(Tables):
             (",0,1\n1,0,5\n2,5,0\n", "count from"),
             ("from,to,ms\na,b,1\na,b,2\n", 'both "1" and "2" from "a" to "b"'),
             ("from,to,ms\na,b,timeout\nb,a,2\n", '"timeout" from "a" to "b"'),
-            ("from,to,min,max\na,b,1,2\n", '"min", "max"'),
+            ("from,to,min,max\na,b,1,2\n", '"min" and "max"'),
             ("from,to,bandwidth\na,b,1\n", "none of the columns"),
             ("from,to,ms\n" + "".join(f"a,{i},1\n" for i in range(1024)), "1 to 1024"),
         ):

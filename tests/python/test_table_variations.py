@@ -190,8 +190,8 @@ class Tables(unittest.TestCase):
     def test_other_columns_get_a_note(self) -> None:
         for name, kind in KINDS.items():
             with self.subTest(name):
-                kind.read(self.write(clean(kind.frame.assign(owner="Ada"))))
-                self.assertIn("owner", self.noted())
+                kind.read(self.write(clean(kind.frame.assign(remark="new"))))
+                self.assertIn("remark", self.noted())
 
     def test_a_unit_that_may_count_bits_or_bytes_gets_a_note(self) -> None:
         for name in ("clients", "fabric", "regions"):
@@ -209,6 +209,18 @@ class Tables(unittest.TestCase):
     def test_a_rate_is_no_time(self) -> None:
         with self.assertRaisesRegex(consim.InputError, "no column called step_seconds"):
             simulated_minus_measured(self.write("nodes,it/s\n2,8\n"))
+
+    def test_the_note_on_a_column_of_a_key_names_its_unknown_unit(self) -> None:
+        simulated_minus_measured(self.write("message size (Mb),step time (ms)\n2,8\n"))
+        self.assertIn('"Mb" is no known unit', self.noted())
+
+    def test_a_row_of_units_does_not_replace_the_header(self) -> None:
+        with self.assertRaisesRegex(consim.InputError, 'table.csv:2:3: found "ms"'):
+            simulated_minus_measured(self.write("nodes,step time\n-,ms\n2,8\n"))
+
+    def test_a_matrix_with_remarks_is_no_list_of_pairs(self) -> None:
+        with self.assertRaisesRegex(consim.InputError, 'found "new" from "eu" to "remark"'):
+            MATRIX.read(self.write(clean(MATRIX.frame.assign(remark="new"))))
 
     def test_a_region_may_be_named_like_a_unit(self) -> None:
         seconds = MATRIX.read(self.write("latency_ms source target\n20.5 us eu\n10.5 eu us\n"))

@@ -36,6 +36,8 @@ std::optional<PairColumns> pair_columns(const std::vector<TextRow>& rows,
       header, [](const std::string& name) { return name.empty() || is_region_name(name); });
   if (!named || !has_header) {
     if (texts.size() != 2 || (!has_header && header.size() != 3)) return std::nullopt;
+    // A matrix with a second column of text names its rows in the header too.
+    if (has_header && std::ranges::count(header, below[0][texts[0]]) > 0) return std::nullopt;
     return PairColumns{.from = texts[0], .to = texts[1]};
   }
   // The regions of a matrix may be named like the ends of a pair: eu-1 and eu-2, or u and v.

@@ -88,8 +88,10 @@ bool is_region_header(const base::TextTable& comment, const std::vector<TextRow>
   const bool has_values = std::ranges::any_of(
       first, [](const std::string& text) { return !text.empty() && !is_region_name(text); });
   if (!has_values || names.size() < 2) return false;
+  // In a sentence, such as "from row to column", other words stand between the two ends.
   if (const auto ends = topologies::named_columns(names, ""); ends && names.size() == first.size())
-    return comment.separator() != ' ' || first.size() == 3 || is_region_name(first[ends->to]);
+    return comment.separator() != ' ' || ends->to == ends->from + 1 || ends->from == ends->to + 1 ||
+           (is_region_name(first[ends->from]) && is_region_name(first[ends->to]));
   if (names.size() != rows.size() && names.size() != first.size()) return false;
   if (first.size() == rows.size() + 1)
     return std::ranges::any_of(rows,
