@@ -9,6 +9,7 @@
 #include "base/c_locale.h"
 #include "base/check.h"
 #include "base/description/tagged.h"
+#include "base/errors.h"
 #include "base/joined.h"
 #include "base/large_variant_members.h"
 #include "base/text_table.h"

@@ -103,10 +103,6 @@ class Scanner {
   std::vector<int> open_ = {0};  ///< dots in the current key or value, per open bracket
 };
 
-}  // namespace
-
-namespace {
-
 std::string quoted(const std::string& text) {
   constexpr std::size_t kShown = 60;
   std::string shown = "\"";

@@ -14,6 +14,7 @@
 #include "python/engine/bindings.h"
 #include "python/engine/counted_work.h"
 #include "run/script.h"
+#include "sim/results/schema.h"
 
 namespace consim::python {
 namespace {

@@ -2,6 +2,7 @@
 
 #include <variant>
 
+#include "run/assembly/machine.h"
 #include "scenarios/config/lock_step_obstacle.h"
 
 namespace consim::run {

@@ -255,8 +255,7 @@ class IdleValues {
     if (warmup >= steps && rate.warmup_from != rate.peak)
       return add_note(table + "warmup",
                       fmt::format("{}{} gives a warm-up of {:.0f} steps, but the run has {}, so "
-                                  "the learning rate never "
-                                  "reaches its peak{}",
+                                  "the learning rate never reaches its peak{}",
                                   table, key, std::ceil(warmup), length_.steps,
                                   !rate.decay_at.empty()
                                       ? " and decay_at never applies"

@@ -11,6 +11,7 @@
 
 #include <boost/test/unit_test.hpp>
 #include <fstream>
+#include <map>
 
 #include "base/random.h"
 #include "models/networks/attention.h"
