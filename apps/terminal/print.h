@@ -34,8 +34,9 @@ void print_json(const Json& object);
 /// Prints one line to stderr. Write errors are ignored.
 void print_note(std::string_view line);
 
-/// Prints each note to stderr on its own line, prefixed with "consim: ".
+/// Prints a note to stderr on its own line, prefixed with "consim: ".
 void print_one_note(const std::string& note);
+/// Does so for each note.
 void print_notes(const std::vector<std::string>& notes);
 
 /// Warns that a live run may look killed, because the file system doesn't support locks.

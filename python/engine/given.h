@@ -70,6 +70,7 @@ std::uint64_t seed_of(const RunRequest& request);
 int clients_of(const RunRequest& request, bool has_rule);
 /// Returns the table [params] as a dict. scenario_of() validates it.
 nb::dict params_of(const RunRequest& request);
+/// Returns that table of a parsed scenario.
 nb::dict params_in(const scenarios::Scenario& scenario);
 /// Parses the scenario and inserts the caller's objects. Throws InputError. Requires the GIL.
 scenarios::Scenario scenario_of(const RunRequest& request);
