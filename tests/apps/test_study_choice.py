@@ -224,8 +224,10 @@ class Clocks(ChoiceTest):
             self.assertAlmostEqual(estimate["seconds"] / other["seconds"], 1, delta=1 / 40)  # a step between phases
 
     def test_runs_of_another_version_are_timed_again(self):
-        expected = self.study({}, folder="new", seeds=3)
-        self.study({})
+        # Version 15 had other defaults for these keys, which a study would keep.
+        keys = {"cluster.network.collective": "nccl", "cluster.network.bucket": "0 B", "cluster.precision": "float32"}
+        expected = self.study(keys, folder="new", seeds=3)
+        self.study(keys)
         for path in self.out.rglob("*.h5"):
             with h5py.File(path, "r+") as file:
                 file.attrs.modify("program_numerics", 15)
@@ -233,9 +235,9 @@ class Clocks(ChoiceTest):
                 file["phases/simulated_seconds"][:] *= 2
                 del file["phases/checksum"]
         stored = {path: path.read_bytes() for path in self.out.rglob("*.h5")}
-        refused = program.consim("study", *self.words({}), "-o", self.out, "--fractions", "1/2", "--seeds", 3)
+        refused = program.consim("study", *self.words(keys), "-o", self.out, "--fractions", "1/2", "--seeds", 3)
         self.assertRegex(refused.stderr, "outdated, since the numerics version has changed from 15.*--keep-outdated")
-        answer = self.study({}, "--keep-outdated", seeds=3)
+        answer = self.study(keys, "--keep-outdated", seeds=3)
         self.assertEqual({path: path.read_bytes() for path in stored}, stored)
         self.assertEqual(answer["table"], expected["table"])
         self.assertIn("timed again", " ".join(answer["caveats"]))
