@@ -24,7 +24,8 @@ std::vector<std::string> fabric_notes(const scenarios::NetworkConfig& network) {
   if (const auto* regions = std::get_if<sim::RegionFabric>(&network.fabric))
     notes = region_notes(*regions, network);
   if (const auto* direct = std::get_if<sim::DirectFabric>(&network.fabric))
-    if (std::string note = topologies::facts(direct->graph).note; !note.empty())
+    if (std::string note = topologies::facts(direct->graph).note;
+        !note.empty() && !files_of(direct->graph).empty())
       notes.push_back(std::move(note));
   for (std::string& note : notes) note.insert(0, "cluster.network.fabric: ");
   return notes;
