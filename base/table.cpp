@@ -22,6 +22,15 @@ std::optional<double> parse_bytes_per_second(std::string_view text) {
   return found ? std::optional(found->bytes_per_second) : std::nullopt;
 }
 
+// Word processors and spreadsheets put a no-break space before a unit.
+std::string with_plain_spaces(std::string_view text) {
+  std::string plain(text);
+  for (const std::string_view space : {"\u00A0", "\u202F"})
+    for (auto at = plain.find(space); at != plain.npos; at = plain.find(space, at))
+      plain.replace(at, space.size(), " ");
+  return plain;
+}
+
 // Splits a text without brackets, such as "delay in ms", at the longest unit that ends it.
 Heading split_at_unit(std::string_view text, const ColumnKind& kind) {
   constexpr std::size_t kLongestUnit = 24;
@@ -78,6 +87,8 @@ const ColumnKind kBandwidthColumn{"bandwidth", "capacity",
 
 // The first certain unit from a bracket on takes precedence over all others.
 Heading ColumnKind::heading(std::string_view text) const {
+  const std::string spaced = with_plain_spaces(text);
+  text = spaced;
   std::size_t end = std::min(text.find_first_of("(["), text.size());
   Heading found = split_at_unit(trimmed(text.substr(0, end)), *this);
   for (bool is_settled = false; end < text.size();) {
@@ -99,10 +110,8 @@ Heading ColumnKind::heading(std::string_view text) const {
 std::optional<double> ColumnKind::value_of(std::string_view text, std::string_view unit,
                                            std::string* note) const {
   const std::size_t end = std::min(text.find_first_not_of("0123456789+-.,eE "), text.size());
-  std::string_view own = text.substr(end);
-  for (const std::string_view space : {"\u00A0", "\u202F"})
-    if (own.starts_with(space)) own.remove_prefix(space.size());
-  if (!own.empty()) unit = trimmed(own);
+  const std::string own = with_plain_spaces(text.substr(end));
+  if (!trimmed(own).empty()) unit = trimmed(own);
   const auto [usual, is_doubtful] = read_unit(unit);
   if (is_doubtful && note != nullptr)
     *note = fmt::format("the unit \"{}\" is read as {}, which counts {}", unit, usual,
@@ -158,6 +167,13 @@ Table::Table(std::string_view text, const std::string& file, const Wanted& wante
   // The spaces in a single column, as in "step time", look like separators.
   if (fields_.separator() == ' ' && below.row().size() == 1)
     header_ = {std::string(fields_.whole_row().text)};
+  // So do those of a known name among other columns, if the header would have too many.
+  for (std::size_t k = 1; k < header_.size() && header_.size() > below.row().size(); ++k)
+    if (const std::string name = header_[k - 1] + ' ' + header_[k];
+        fields_.separator() == ' ' && wanted.is_column(name) > 0) {
+      header_[k - 1] = name;
+      header_.erase(header_.begin() + static_cast<std::ptrdiff_t>(k));
+    }
   for (std::size_t k = 0; k < std::min(header_.size(), below.row().size()); ++k) {
     const std::string_view value = below.row()[k].text;
     if (header_[k].empty() && !value.empty() && (k > 0 || !fields_.number(value)))

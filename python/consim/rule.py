@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 import difflib
+import functools
 import inspect
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Union
@@ -297,13 +298,16 @@ def _is_helper(kind: type, name: str) -> bool:
     return any(name in _names_in(one) for one in filter(inspect.isfunction, others))
 
 
+def _methods(owner: type) -> list[str]:
+    """Returns the names of the public methods that a class itself defines."""
+    methods = (name for name, one in vars(owner).items() if callable(one) or isinstance(one, functools.partialmethod))
+    return [name for name in methods if not name.startswith("_")]
+
+
 def _reject_misspelled_hooks(kind: type, owner: type) -> None:
     """Raises InputError if `owner`, which is `kind` or one of its bases, has an unused method named like a hook."""
-    for name, value in vars(owner).items():
-        if not callable(value) or name.startswith("_") or hasattr(Rule, name):
-            continue
-        meant = [] if _is_helper(kind, name) else difflib.get_close_matches(name, _STEP_HOOKS, 1, 0.75)
-        for hook in ["skip_exchanges"] if name == "leaves_out" else meant:
+    for name in (name for name in _methods(owner) if not hasattr(Rule, name) and not _is_helper(kind, name)):
+        for hook in difflib.get_close_matches(name, _STEP_HOOKS, 1, 0.75):
             raise _engine.InputError(
                 f"{owner.__name__}.{name}: unknown method; did you mean {hook!r}? If not, name it _{name}"
             )
@@ -319,21 +323,40 @@ def _meant_hook(name: str) -> str:
     return next(iter(synonyms or difflib.get_close_matches(name.lower(), ROUND_HOOKS, 1, 0.85)), "")
 
 
-def require_called_hooks(rule: Rule) -> None:
-    """Raises InputError if the rule has a method that is meant as a hook, but would never be called."""
+def _reject_hidden_members(kind: type) -> None:
+    """Raises InputError if a hook or setting of a mixin loses to the default in `Rule`."""
+    for name in (name for name in vars(Rule) if not name.startswith("_")):
+        first, *others = (base for base in kind.__mro__ if name in vars(base))
+        if first is Rule and others:
+            mixin = others[0].__name__
+            raise _engine.InputError(f"{mixin}.{name}: has no effect, since Rule hides it; list {mixin} before Rule")
+
+
+def _reject_replaced_hook(rule: Rule, name: str, caller: str) -> None:
+    """Raises InputError if the rule defines a hook that only the default of `caller` would call."""
     kind = type(rule)
-    for name in (name for name in _HOOKS if not callable(getattr(rule, name))):
-        raise _engine.InputError(f"{name}: found {getattr(rule, name)!r}; expected a method, since this is a hook")
+    latest = next(base for base in kind.__mro__ if vars(base).keys() & {name, caller})
+    if latest is not Rule and name in vars(latest) and (hook := rule._override(caller)):
+        if caller not in _names_in(hook) and not _is_helper(kind, name):  # super() leads to the default
+            raise _engine.InputError(f"{latest.__name__}.{name}: is never called, since {caller} replaces it")
+
+
+def require_called_hooks(rule: Rule) -> None:
+    """Raises InputError if the rule has a method that is meant as a hook, but would never run."""
+    kind = type(rule)
+    for name in _HOOKS:
+        hook = getattr(rule, name)
+        if not callable(hook):
+            raise _engine.InputError(f"{name}: found {hook!r}; expected a method, since this is a hook")
+        if inspect.iscoroutinefunction(hook) or (inspect.isgeneratorfunction(hook) and name != "exchanges"):
+            raise _engine.InputError(f"{name}: its body would never run; expected a method without yield or async")
+    if callable(getattr(rule, "leaves_out", None)):
+        raise _engine.InputError("leaves_out: unknown method; did you mean 'skip_exchanges'? If not, rename it")
     for base in (base for base in kind.__mro__ if base is not Rule):
         _reject_misspelled_hooks(kind, base)
-        for name in (name for name, value in vars(base).items() if callable(value)):
+        for name in _methods(base):
             if (meant := _meant_hook(name)) and not _is_helper(kind, name):
                 raise _engine.InputError(f"rule: {name} is never called; did you mean {meant}? If not, name it _{name}")
-            if name in _HOOKS and kind.__mro__.index(base) > kind.__mro__.index(Rule):
-                raise _engine.InputError(
-                    f"{base.__name__}.{name}: is never called, since Rule hides it; list {base.__name__} before Rule"
-                )
-    latest = next(base for base in kind.__mro__ if vars(base).keys() & {"exchanges", "exchanges_at"})
-    if latest is not Rule and "exchanges" in vars(latest) and (hook := rule._override("exchanges_at")):
-        if "exchanges_at" not in _names_in(hook) and not _is_helper(kind, "exchanges"):  # super() leads to exchanges
-            raise _engine.InputError(f"{latest.__name__}.exchanges: is never called, since exchanges_at replaces it")
+    _reject_hidden_members(kind)
+    _reject_replaced_hook(rule, "exchanges", "exchanges_at")
+    _reject_replaced_hook(rule, "receive", "receive_all")

@@ -446,7 +446,7 @@ def _axes(axes: Mapping[str, Sequence[Any]]) -> dict[str, list[Any]]:
     if not isinstance(axes, Mapping):
         raise TypeError(f"axes: found {axes!r}; expected a dict of keys and their values")
     for key, values in axes.items():
-        if not isinstance(values, Iterable):
+        if isinstance(values, str) or not isinstance(values, Iterable):
             raise TypeError(f"axes: {key}: found {values!r}; expected a list of values")
     return {key: [runs.with_graphs({key: one})[key] for one in values] for key, values in axes.items()}
 

@@ -6,6 +6,7 @@
 #include <array>
 #include <cmath>
 #include <ranges>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -95,6 +96,7 @@ void average(const std::vector<StudyArm>& runs, StudyArm& arm) {
 struct ArmReader {
   analysis::Quantity metric;
   StudyClock clock;
+  std::set<std::string> notes_on_times = {};  ///< of the first seeds that were read
 
   // Returns the numbers of a single run, as an arm with one seed.
   StudyArm measure(const ResultFile& file, std::optional<std::size_t> phase) {
@@ -124,6 +126,9 @@ struct ArmReader {
     for (const fs::path& path : paths) {
       const bool counts = baseline == nullptr || std::isfinite(baseline->values[arm.values.size()]);
       const std::optional<ResultFile> file = read_if_present(path);
+      if (file && path == paths.front())
+        for (const base::Note& note : file->notes)
+          if (note.kind == base::NoteKind::kTimes) notes_on_times.insert(note.text);
       ArmStatus status = status_of(file);
       StudyArm run = status == kComplete ? measure(*file, phase) : StudyArm{};
       if (status == kComplete && !std::isfinite(run.value))
@@ -315,6 +320,8 @@ StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>&
   if (!mixed_numerics_in(results).empty())
     answer.notes.emplace_back(
         "The runs come from builds that compute differently; consim table lists them.");
+  for (const std::string& note : reader.notes_on_times)
+    answer.notes.push_back(fmt::format("A caveat on the times: {}.", note));
   reader.clock.add_notes(answer.notes);
   return answer;
 }

@@ -93,7 +93,8 @@ Study::Study(const StudySubject& subject, const StudyOptions& options, fs::path 
 
 // The study replaces the scenario's algorithm by those of its phases, and has an arm for buckets.
 bool Study::has_caused(const base::Note& note) const {
-  return (answer_ && note.kind == base::NoteKind::kOtherResults) || note.key == "algorithm" ||
+  return note.kind == base::NoteKind::kTimes ||
+         (answer_ && note.kind == base::NoteKind::kOtherResults) || note.key == "algorithm" ||
          (note.kind == base::NoteKind::kUnusedByMethod && note.key == "cluster.network.bucket");
 }
 

@@ -108,6 +108,7 @@ class Comparisons(InFolder):
                 said = " ".join(said.split())
                 self.assertEqual([note for note in expected if note not in said], [], name)
                 self.assertEqual(said.count("no effect"), 4, said)
+            self.assertIn("the butterfly all-reduce was checked", " ".join(answer.caveats))
 
     def test_a_method_that_is_never_trained_has_the_notes_on_its_time(self):
         network = {"latency": "9 s", "collective": "butterfly"}

@@ -1,5 +1,7 @@
 """A hook is what Python's method resolution finds. The oracle is the same method in the rule's own class."""
 
+import functools
+
 import pytest
 
 import consim
@@ -75,6 +77,31 @@ def test_exchanges_below_exchanges_at_is_reached_or_rejected():
 
 @pytest.mark.parametrize(("name", "meant"), [("exchange_at", "exchanges_at"), ("leaves_out", "skip_exchanges")])
 def test_an_unknown_hook_is_rejected_in_a_mixin_too(name, meant):
-    for bases, members in (((), {name: every_fourth}), ((type("Mixin", (), {name: every_fourth}), consim.Rule), {})):
+    mixin = type("Mixin", (), {name: every_fourth})
+    partial = functools.partialmethod(every_fourth)
+    for bases, members in (((), {name: every_fourth}), ((), {name: partial}), ((mixin, consim.Rule), {})):
         with pytest.raises(consim.InputError, match=f"{name}: unknown method; did you mean '{meant}'"):
             outcome(*bases, **members)
+
+
+@pytest.mark.parametrize("setting", [{"period": 4}, {"mixing": "mean"}, {"needs": ("fixed_w",)}])
+def test_a_setting_that_rule_hides_is_rejected(setting):
+    with pytest.raises(consim.InputError, match="has no effect, since Rule hides it; list Mixin before Rule"):
+        outcome(consim.Rule, type("Mixin", (), setting))
+
+
+def test_receive_below_receive_all_is_rejected():
+    with pytest.raises(consim.InputError, match="Own.receive: is never called"):
+        outcome(type("Base", (consim.Rule,), {"receive_all": shrink}), receive=shrink)
+
+
+def test_a_hook_whose_body_would_not_run_is_rejected():
+    def generator(self, step, out):
+        yield shrink(self, step, out)
+
+    async def coroutine(self, step, out):
+        shrink(self, step, out)
+
+    for hook in (generator, coroutine):
+        with pytest.raises(consim.InputError, match="on_round_end: its body would never run"):
+            outcome(on_round_end=hook)
