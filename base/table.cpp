@@ -63,7 +63,7 @@ Heading split_at_unit(std::string_view text, const ColumnKind& kind) {
 std::vector<std::string> split_name(std::string_view name) {
   enum Sign : char { kOther, kDigit, kSmall, kCapital } before = kOther;
   std::vector<std::string> words;
-  for (const char c : name) {
+  for (const char c : with_plain_spaces(name)) {
     Sign sign = ('a' <= c && c <= 'z') || static_cast<unsigned char>(c) >= 0x80 ? kSmall : kOther;
     if ('0' <= c && c <= '9') sign = kDigit;
     if ('A' <= c && c <= 'Z') sign = kCapital;

@@ -25,6 +25,9 @@ void add_former_kind(base::Note& note) {
   for (const base::Note& former : std::initializer_list<base::Note>{
            {"the asynchronous algorithm is starved", kTimes, "starved"},
            {"the asynchronous nodes mix stale models", kTimes, "stale"},
+           {"NCCL's times were checked", kTimes},
+           {"the butterfly all-reduce", kTimes},
+           {"checked against measurements", kTimes},
            {"timing-only run", kUntrained},
            {"since the run builds no model", kUntrained},
            {"since no gradient is clipped", kUntrained},
