@@ -63,7 +63,7 @@ bool is_known_key(const std::string& path) {
 // Returns the scenario key that a column names, or "". A name with a dot is treated as a key even
 // if it is invalid. The last part of a key suffices, unless another column spells that key out.
 std::string key_of_column(const std::string& name, const std::set<std::string>& columns) {
-  const std::string lower = base::lowercase(name);
+  std::string lower = base::lowercase(name);
   if (is_known_key(lower)) return lower;
   if (name.find('.') != std::string::npos) return name;
   std::vector<std::string> words = base::split_name(lower);

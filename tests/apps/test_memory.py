@@ -55,6 +55,11 @@ def limit_addresses(size=10**10):
     resource.setrlimit(resource.RLIMIT_AS, (size, size))
 
 
+def bytes_after(words, message):
+    number, unit = message.split(words)[1].split()[:2]
+    return float(number) * {"kB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12}[unit.rstrip(",;:")]
+
+
 class Memory(program.ProgramTest):
     def peak(self, *words):
         process = program.start("run", *words, "-o", self.folder / "out.h5", "--overwrite", "--threads", "2")
@@ -81,7 +86,7 @@ class Memory(program.ProgramTest):
                     *(word for key in [*keys, "topology.nodes=12", "run.steps=5"] for word in ("--set", key)),
                 ]
                 message = self.refused("run", *words, "--set", "run.memory=1 MB", "-o", self.folder / "no.h5")
-                need = 1e9 * float(message.split("needs about ")[1].split()[0])
+                need = bytes_after("needs about ", message)
                 self.assertAlmostEqual(need / self.peak(*words), 1, delta=0.2)
                 self.assertFalse((self.folder / "no.h5").exists())
 
@@ -89,8 +94,7 @@ class Memory(program.ProgramTest):
         done = program.consim(command, *words, cwd=self.folder, **options)
         self.assertEqual(done.returncode, 2, done.stderr)
         self.assertEqual(done.stderr.count("the run needs at least"), 1, done.stderr)
-        number, unit = done.stderr.split("needs at least ")[1].split()[:2]
-        return float(number) * {"kB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12}[unit.rstrip(",;:")]
+        return bytes_after("needs at least ", done.stderr)
 
     def test_too_many_nodes_or_edges_are_rejected_before_they_are_allocated(self):
         scenario = self.scenario(MANY)

@@ -221,8 +221,8 @@ struct Name {
 
 }  // namespace
 
-void GraphSource::refuse(std::size_t offset, std::string what, std::string allowed) const {
-  base::refuse_at(name, text, offset, "found " + std::move(what), std::move(allowed));
+void GraphSource::refuse(std::size_t offset, std::string what, std::string_view allowed) const {
+  base::refuse_at(name, text, offset, "found " + std::move(what), allowed);
 }
 
 void GraphSource::saw(std::string_view attribute) const {

@@ -45,7 +45,8 @@ struct GraphSource {
   bool wants_weights() const { return number.name == "weight"; }
   /// Throws an InputError with the line and column of text[offset], which reads "found
   /// `what`; `allowed`". `what` is a noun phrase, and `allowed` a clause. O(offset).
-  [[noreturn]] void refuse(std::size_t offset, std::string what, std::string allowed = "") const;
+  [[noreturn]] void refuse(std::size_t offset, std::string what,
+                           std::string_view allowed = "") const;
   /// Parses `part` as an edge weight, ignoring surrounding whitespace. Throws InputError if
   /// invalid.
   double weight(std::string_view part, std::size_t offset) const;
@@ -160,8 +161,8 @@ class Words {
     return static_cast<NodeId>(node - 1);
   }
 
-  [[noreturn]] void refuse(std::string what, std::string allowed = "") const {
-    source_.refuse(offset(), std::move(what), std::move(allowed));
+  [[noreturn]] void refuse(std::string what, std::string_view allowed = "") const {
+    source_.refuse(offset(), std::move(what), allowed);
   }
 
  private:
