@@ -227,7 +227,7 @@ description::Value arm_of(const StudyDesign& design, const std::string& name,
         scenario.phase[i] != design.baseline.phase[i])
       set.set(key, *find_value(keys, key));
   description::Array list;
-  for (const double value : values) list.push_back({value, {}});
+  for (const double value : values) list.emplace_back().data = value;
   if (!list.empty()) axes.set(axis, {std::move(list), {}});
   return arm_table(name, std::move(set), std::move(axes));
 }
