@@ -9,13 +9,11 @@ import os
 import pathlib
 import time
 import traceback
-import uuid
-import warnings
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Union
 
 from consim import _engine, runs, sweep_devices
-from consim._executor import parcel, pools, settings
+from consim._executor import markers, parcel, pools, settings
 from consim._output import _notes
 from consim._output.progress import Bar
 from consim._output.status import Status
@@ -93,7 +91,8 @@ class Execution:
 
     Tasks on an executor run only while a marker file exists in the output folder. Leaving the `with` block, by Ctrl-C
     or any other exception, removes it: running tasks then save a checkpoint and stop, and the others never start. This
-    reaches workers on other machines, and tasks that a pool can no longer cancel.
+    reaches workers on other machines, and tasks that a pool can no longer cancel. If this process is killed, a worker
+    removes it (_executor/markers.py).
     """
 
     def __init__(
@@ -104,7 +103,7 @@ class Execution:
         self.arm_code: Mapping[str, Mapping[str, Any]] = arguments.get("arm_code") or {}
         title = "trials" if planned.is_tuning else "sweep"
         self.bar = Bar(self.progress, unit="run", desc=title, miniters=0, smoothing=0)
-        self.marker = folder / f".sweep-{uuid.uuid4().hex}"
+        self.folder, self.marker = folder, markers.Marker(folder)
         self.all = planned.runs()
         self.total = sum(run["will_run"] for run in self.all)
         reused = [run["output"] for run in self.all if not run["will_run"] and not run["is_pilot"]]
@@ -116,7 +115,6 @@ class Execution:
         self.parcel: parcel.Parcel | None = None
         self.usages: list[pools.Usage] = []
         self.has_outcomes = False  # whether a task has returned
-        self.shown: dict[Any, Any] = {}  # the registry of the warnings that come from workers
 
     def __enter__(self) -> Execution:
         _open.add(self.planned)
@@ -133,14 +131,14 @@ class Execution:
         work = dataclasses.replace(self.work, device=sweep_devices.for_executor(self.work.device))
         needed = self.arm_code.keys() & {run["arm"] for run in self.all if run["will_run"]}
         arms = {"arms": {name: dict(self.arm_code[name]) for name in sorted(needed)}} if needed else {}
-        self.parcel = parcel.Parcel({**vars(work), **arms}, self.executor, f"{self.marker}{parcel.SUFFIX}")
+        self.parcel = parcel.Parcel({**vars(work), **arms}, self.executor, f"{self.marker.path}{parcel.SUFFIX}")
         if pools.is_process_pool(self.executor):  # it would pickle later, in another thread
             self.parcel.pack()
-        self.marker.touch()
+        self.marker.create()
 
     def __exit__(self, *error: object) -> None:
         try:
-            self.marker.unlink(missing_ok=True)
+            self.marker.remove()
             self.bar.close()
             # Cancelling a Slurm job kills it, so the checkpoints come first. Another Ctrl-C ends the wait.
             while any(_may_be_writing(self.all[i]["output"]) and not f.done() for i, f in self.running.items()):
@@ -184,12 +182,12 @@ class Execution:
             if self.running:
                 time.sleep(POLLING_INTERVAL)
             elif self.planned.elsewhere():
-                yield f"another process is executing runs of this sweep in {self.marker.parent}; waiting for them"
+                yield f"another process is executing runs of this sweep in {self.folder}; waiting for them"
                 time.sleep(10 * POLLING_INTERVAL)
         self._show_progress()
         yield from self.planned.finish()
         yield from self.parcel.notes if self.parcel else ()
-        parcel.remove_abandoned(self.marker.parent)
+        parcel.remove_abandoned(self.folder)
         if self.idle and not self.reused:
             yield from (note for note in self.idle[0] if all(note in other for other in self.idle))
         self.all = self.planned.runs()
@@ -217,7 +215,7 @@ class Execution:
                 return self._end(i, lambda: _make(run, begin_from, work, progress=bar.show))
         run["cores"] = pools.cores_per_run(self.executor, self.planned.left())
         try:
-            self.running[i] = self.executor.submit(_make, run, begin_from, self.parcel, str(self.marker))
+            self.running[i] = self.executor.submit(_make, run, begin_from, self.parcel, str(self.marker.path))
         except Exception as error:
             self._check_executor(i, error)
             raise
@@ -234,8 +232,8 @@ class Execution:
             outcome = Outcome.of(error)
         if outcome.rejection:
             raise _engine.InputError(outcome.rejection)
-        for text, category, file, line in outcome.report.warnings:
-            warnings.warn_explicit(text, category, file, line, registry=self.shown)
+        for warning in outcome.report.warnings:
+            warning.issue()
         notes: list[Note] = [(note, name) for note in outcome.notes]
         if outcome.traceback and outcome.reason not in self.errors.values():
             notes.append(f"the run {name} failed:\n{outcome.traceback}")
@@ -300,6 +298,7 @@ def _make(
         return Outcome(reason=_NOT_STARTED)
     if isinstance(work, runs.Work):
         return _execute(run, begin_from, work, marker, progress)
+    markers.watch(marker)
     report, start = parcel.Report(), time.monotonic()
     with signals.deferred():  # the exception of a scheduler's handler has to reach the executor
         try:

@@ -19,6 +19,7 @@
 #include "python/engine/program.h"
 #include "python/engine/python_protocol.h"
 #include "python/engine/python_rule.h"
+#include "python/engine/stop_request.h"
 #include "python/engine/topology.h"
 #include "run/resume/numerics.h"
 
@@ -72,6 +73,7 @@ NB_MODULE(_engine, module) {
   bind_model_info(module);
   bind_runs(module);
   bind_timing(module);
+  module.def("end_setup_if_stopped", &end_setup_if_stopped);
   module.def("usable_cores", &base::usable_cores);
   module.def(
       "supports_locks", [](const std::string& file) { return base::supports_locks(file); },

@@ -19,6 +19,7 @@
 #include "python/engine/python_protocol.h"
 #include "python/engine/rule_checks.h"
 #include "python/engine/rule_variables.h"
+#include "python/engine/stop_request.h"
 #include "python/engine/values.h"
 #include "scenarios/loading/load.h"
 #include "sim/kernel/outbox.h"
@@ -134,6 +135,7 @@ class RuleAdapter final : public sim::Rule {
     ScheduledExchanges found{{begin}};
     auto& [schedule, patterns] = found;
     for (std::uint32_t number = begin; number < end; ++number) {
+      end_setup_if_stopped();
       const RuleStep step = step_at(number);
       const auto listed = exchanges_of(call_hook(exchanges_at_, kPrepare, step), mixing(),
                                        variables_, fmt::format("exchanges_at(step {})", number));

@@ -4,6 +4,7 @@
 #include <condition_variable>
 #include <mutex>
 #include <system_error>
+#include <utility>
 
 #include "python/engine/caught_signals.h"
 
@@ -11,6 +12,8 @@ namespace consim::python {
 namespace {
 
 constexpr std::chrono::milliseconds kPollingInterval{100};
+
+thread_local const StopRequest* g_innermost = nullptr;
 
 // Only a definite "not found" counts, so a transient network file system error doesn't stop the
 // run.
@@ -21,7 +24,8 @@ bool is_removed(const std::filesystem::path& file) {
 
 }  // namespace
 
-StopRequest::StopRequest(const std::filesystem::path& marker) {
+StopRequest::StopRequest(const std::filesystem::path& marker)
+    : outer_(std::exchange(g_innermost, this)) {
   if (marker.empty()) return;
   watcher_ = std::jthread([this, marker](const std::stop_token& ended) {
     std::mutex mutex;
@@ -34,8 +38,16 @@ StopRequest::StopRequest(const std::filesystem::path& marker) {
   });
 }
 
+StopRequest::~StopRequest() { g_innermost = outer_; }
+
 const std::atomic<bool>* StopRequest::flag() const {
   return watcher_.joinable() ? &stop_ : CaughtSignals::stop();
+}
+
+void end_setup_if_stopped() {
+  if (!CaughtSignals::is_pending() && !(g_innermost != nullptr && *g_innermost->flag())) return;
+  PyErr_SetString(PyExc_InterruptedError, "the run was stopped while it was being set up");
+  throw nanobind::python_error();
 }
 
 }  // namespace consim::python

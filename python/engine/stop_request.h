@@ -18,12 +18,20 @@ class StopRequest {
  public:
   /// `marker` is empty if only signals stop the run. Requires a CaughtSignals that outlives this.
   explicit StopRequest(const std::filesystem::path& marker);
+  ~StopRequest();
+  StopRequest(const StopRequest&) = delete;
+  StopRequest& operator=(const StopRequest&) = delete;
 
   const std::atomic<bool>* flag() const;
 
  private:
   std::atomic<bool> stop_ = false;
+  const StopRequest* outer_;  ///< that of a run on this thread whose callback has started this one
   std::jthread watcher_;
 };
+
+/// Raises Python's InterruptedError if a signal or this thread's StopRequest asks the run to stop.
+/// Long loops before the first step call it, since there is no state to save yet. Requires the GIL.
+void end_setup_if_stopped();
 
 }  // namespace consim::python

@@ -55,6 +55,7 @@ class PerNode(UserSamples):
 
     def _use(self, nodes: int) -> None:
         for node in range(len(self._sizes), nodes):
+            _engine.end_setup_if_stopped()
             with torch_state.seeded(node):
                 before = torch_state.generator_states()
                 samples = self._load(node)

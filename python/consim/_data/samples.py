@@ -233,6 +233,7 @@ class Items(UserSamples):
         self._has_checked_labels = True
 
     def _read_labels(self, indices: Tensor) -> numpy.ndarray:
+        _engine.end_setup_if_stopped()
         if self.collate is None:
             targets = collation.targets_of(self.batch(indices))
         else:  # it may pad or mix the labels

@@ -18,7 +18,6 @@ import socket
 import sys
 import threading
 import types
-import warnings
 from collections.abc import Iterator, Mapping
 from multiprocessing.connection import Connection
 from typing import Any, BinaryIO, NamedTuple
@@ -27,7 +26,7 @@ from consim import _engine
 from consim._executor import pickling, pools, settings
 from consim._executor.references import Found, References, Variable, is_shared_tensor
 from consim._fingerprint import description, hidden
-from consim._output._notes import BlockedWarning
+from consim._output import relayed_warnings
 
 SUFFIX = ".arrays"
 
@@ -198,11 +197,11 @@ class Report:
 
     Attributes:
         notes: Notes on what the run has recorded in the worker's memory or files.
-        warnings: The text, category, file and line of each warning of the user's code.
+        warnings: The warnings of the user's code.
     """
 
     notes: list[str] = dataclasses.field(default_factory=list)
-    warnings: list[tuple[str, type[Warning], str, int]] = dataclasses.field(default_factory=list)
+    warnings: list[relayed_warnings.Relayed] = dataclasses.field(default_factory=list)
 
 
 @dataclasses.dataclass
@@ -228,7 +227,7 @@ class _Packed:
         with contextlib.ExitStack() as stack:
             arguments = self._unpack(stack)
             if threading.current_thread() is threading.main_thread():
-                stack.enter_context(_recording_warnings(report))
+                stack.enter_context(relayed_warnings.recording(report.warnings))
             else:
                 stack.pop_all()  # other threads may be executing runs of the same sweep
             states = _usable_references(arguments).states()
@@ -328,18 +327,3 @@ def _notes_on_records(references: References, before: Mapping[str, Any]) -> list
     for name in [one.name for one in files if "a" not in str(getattr(one.value, "mode", "a"))][:1]:
         notes.append(f"the executor's workers may overwrite each other's output in {name}; open it with the mode \"a\"")
     return notes
-
-
-@contextlib.contextmanager
-def _recording_warnings(report: Report) -> Iterator[None]:
-    process, show = os.getpid(), warnings.showwarning
-
-    def record(message: Any, category: Any, filename: str, lineno: int, *rest: Any) -> None:
-        if os.getpid() != process or category is BlockedWarning:  # the first is a worker of the run
-            return show(message, category, filename, lineno, *rest)
-        known = next(one for one in category.__mro__ if one.__module__ in ("builtins", "consim"))
-        report.warnings.append((str(message), known, filename, lineno))
-
-    with warnings.catch_warnings():
-        warnings.showwarning = record  # type: ignore[assignment]
-        yield

@@ -43,7 +43,7 @@ from consim._gradients import remote_samples
 from consim._gradients.evaluator import keep_averaged
 from consim._gradients.watchdog import Frames, Watchdog
 from consim._gradients.worker import Worker
-from consim._output import step_values
+from consim._output import relayed_warnings, step_values
 from consim._state import mapped_rows, memory_files
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
@@ -71,7 +71,7 @@ def _start(target: Callable[..., None], *arguments: Any) -> tuple[BaseProcess, C
     for timeout in _START_TIMEOUTS:
         # No optimizer or rule may be running, since the child would inherit the locks of PyTorch that it holds.
         with torch_state.alone(), _forking, signals.blocked_in_forks(), warnings.catch_warnings():
-            warnings.simplefilter("ignore", DeprecationWarning)  # Python 3.12 warns of all forks with threads
+            warnings.filterwarnings("ignore", ".*use of fork", DeprecationWarning)  # of Python 3.12, if it has threads
             ours, theirs = multiprocessing.Pipe()
             _ends.add(ours)
             process = multiprocessing.get_context("fork").Process(target=_main, args=(theirs, target, arguments))
@@ -297,7 +297,7 @@ class Process:
                 self._connection.send_bytes(pickle.dumps(request))
                 _send_files(self._connection, [one.descriptor for one in places.values()])
             try:
-                answer, error, notes, unread, names = self._reply()
+                answer, error, notes, unread, names, warned = self._reply()
             except KeyboardInterrupt:  # the process is in the middle of a call, so it can't take another
                 self.abandon()
                 self._training.watchdog.abandon()
@@ -309,6 +309,8 @@ class Process:
         self._common.findings.value_names.seen.update(names)
         for note in notes:
             self._common.findings.note(note)
+        for warning in warned:
+            warning.issue()
         if error is not None:
             raise error
         return answer
@@ -354,16 +356,18 @@ def _serve(connection: Connection, training: Training, rows: Rows, stack: int) -
     mapped_rows.forget_engine()
     step_values.is_worker_process = True
     training.replicas.common.turn = contextlib.nullcontext()
-    if training.threads_per_gradient == 1:
-        _answer_calls(training, connection, rows)
-        return
-    # The forking thread may own a pool of OpenMP threads, which it would wait for forever. A new thread starts its own.
-    thread = threading.Thread(target=_answer_calls, args=(training, connection, rows))
-    thread.start()
-    thread.join()
+    warned: list[relayed_warnings.Relayed] = []
+    with relayed_warnings.recording(warned):
+        if training.threads_per_gradient == 1:
+            _answer_calls(training, connection, rows, warned)
+            return
+        # The forking thread may own a pool of OpenMP threads, which it would wait for forever. A new one has its own.
+        thread = threading.Thread(target=_answer_calls, args=(training, connection, rows, warned))
+        thread.start()
+        thread.join()
 
 
-def _answer_calls(training: Training, connection: Connection, rows: Rows) -> None:
+def _answer_calls(training: Training, connection: Connection, rows: Rows, warned: list[Any]) -> None:
     def ask(request: remote_samples.Request) -> Any:
         connection.send_bytes(remote_samples.pickled(request))
         return pickle.loads(connection.recv_bytes())
@@ -385,8 +389,10 @@ def _answer_calls(training: Training, connection: Connection, rows: Rows) -> Non
             except Exception as error:
                 reply = (None, _as_sent(error))
             del first
+        news = notes[known:], training.replicas.common.params.unread, names, warned
         with contextlib.suppress(OSError):  # the parent has exited
-            connection.send_bytes(pickle.dumps((*reply, notes[known:], training.replicas.common.params.unread, names)))
+            connection.send_bytes(pickle.dumps((*reply, *news)))
+        warned.clear()
 
 
 def _rows_of_call(shared: Any, places: dict[int, mapped_rows.Place], mappings: contextlib.ExitStack) -> Rows:

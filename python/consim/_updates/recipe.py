@@ -134,6 +134,7 @@ def scheduled(optimizers: Sequence[Any], make: Callable[[Any], Any], steps: int)
         warnings.filterwarnings("ignore", "Detected call of `lr_scheduler.step")
         schedulers = [_checked_scheduler(make(one), one) for one in optimizers]
         for step in range(steps):
+            _engine.end_setup_if_stopped()
             for scheduler in schedulers if step > 0 else ():
                 try:
                     scheduler.step()
