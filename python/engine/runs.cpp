@@ -75,6 +75,7 @@ nb::dict execute_resolved(const ResolvedRun& resolved, run::RunOptions options, 
     if (one.script) return execute_script(one, its);
     run::Run run(one, its, task(one));
     watcher.expect(run.parts(), its.output != options.output);
+    const RunInProgress in_progress;
     return run.execute(&watcher);
   };
   const Scenario& scenario = resolved.scenario;

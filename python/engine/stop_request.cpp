@@ -14,6 +14,7 @@ namespace {
 constexpr std::chrono::milliseconds kPollingInterval{100};
 
 thread_local const StopRequest* g_innermost = nullptr;
+thread_local int g_runs_in_progress = 0;
 
 // Only a definite "not found" counts, so a transient network file system error doesn't stop the
 // run.
@@ -44,7 +45,12 @@ const std::atomic<bool>* StopRequest::flag() const {
   return watcher_.joinable() ? &stop_ : CaughtSignals::stop();
 }
 
+RunInProgress::RunInProgress() { ++g_runs_in_progress; }
+
+RunInProgress::~RunInProgress() { --g_runs_in_progress; }
+
 void end_setup_if_stopped() {
+  if (g_runs_in_progress > 0) return;
   if (!CaughtSignals::is_pending() && !(g_innermost != nullptr && *g_innermost->flag())) return;
   PyErr_SetString(PyExc_InterruptedError, "the run was stopped while it was being set up");
   throw nanobind::python_error();

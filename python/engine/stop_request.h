@@ -26,12 +26,22 @@ class StopRequest {
 
  private:
   std::atomic<bool> stop_ = false;
-  const StopRequest* outer_;  ///< that of a run on this thread whose callback has started this one
+  const StopRequest* outer_;  ///< that of a run on this thread whose code has started this one
   std::jthread watcher_;
 };
 
+/// Marks the time in which this thread's run has a state to save.
+struct RunInProgress {
+  RunInProgress();
+  ~RunInProgress();
+  RunInProgress(const RunInProgress&) = delete;
+  RunInProgress& operator=(const RunInProgress&) = delete;
+};
+
 /// Raises Python's InterruptedError if a signal or this thread's StopRequest asks the run to stop.
-/// Long loops before the first step call it, since there is no state to save yet. Requires the GIL.
+/// Long loops before the first step call it, since there is no state to save yet. It does nothing
+/// within the callback of a RunInProgress, which the error would deprive of its checkpoint.
+/// Requires the GIL.
 void end_setup_if_stopped();
 
 }  // namespace consim::python

@@ -62,7 +62,7 @@ def test_the_tasks_of_a_killed_caller_stop_with_checkpoints(method, number):
         assert statuses() == ["interrupted"]
     finally:
         with contextlib.suppress(ProcessLookupError):
-            os.killpg(program.pid, signal.SIGKILL)
+            os.killpg(program.pid, signal.SIGTERM)  # which lets multiprocessing remove its semaphores
     assert len(list(pathlib.Path("results").glob("*.checkpoint"))) == 1
     assert hashes("results") == hashes("whole")
 
@@ -146,6 +146,19 @@ def test_ctrl_c_and_a_handler_that_returns_end_it_too(handle):
         with pytest.raises(error):
             consim.run(**asked_about_exchanges(counter))
         assert counter.calls == 100
+
+
+def test_a_setup_within_a_callback_leaves_the_stopped_run_its_checkpoint():
+    class Nested(consim.Callback):
+        def on_step(self, row):
+            if row["step"] == 5:
+                signal.raise_signal(signal.SIGINT)
+                consim.estimate(SCENARIO, **{**TASK, "train": [DATA, DATA]})
+
+    with pytest.raises(KeyboardInterrupt):
+        consim.run(QUADRATIC, callbacks=[Nested()], output="a.h5")
+    assert consim.open_result("a.h5").status == "interrupted"
+    assert os.path.exists("a.h5.checkpoint")
 
 
 def test_a_stopped_sweep_ends_the_setup_of_its_task():

@@ -7,6 +7,7 @@ import torch
 from environment import forks
 
 import consim
+from consim._output import relayed_warnings
 
 SCENARIO = {"topology": {"family": "ring", "nodes": 4}, "workload": {"batch_size": 4}, "run": {"steps": 8}}
 DATA = torch.eye(4).repeat(8, 1), torch.arange(32) % 2
@@ -58,3 +59,24 @@ def test_a_class_that_cannot_be_sent_arrives_as_its_base():
         pass
 
     assert [one[1] for one in heard(Local, {"action": "always"}, processes=2)] == [OddBatch] * 12
+
+
+class Formats(UserWarning):
+    def __init__(self, node, step):
+        super().__init__(f"node {node} in step {step}")
+        self.node = node
+
+
+def test_a_warning_keeps_its_text_attributes_and_module_through_two_relays():
+    """That is the way from a run's worker through an executor's worker."""
+    first, second = [], []
+    with warnings.catch_warnings(record=True) as record:
+        warnings.simplefilter("always")
+        with relayed_warnings.recording(first):
+            exec("warn(Formats(2, 5))", {"warn": warnings.warn, "Formats": Formats, "__name__": "script"})
+        with relayed_warnings.recording(second):
+            first[0].issue()
+        warnings.simplefilter("ignore")
+        warnings.filterwarnings("always", category=Formats, module="script")
+        second[0].issue()
+    assert [(str(one.message), one.message.node) for one in record] == [("node 2 in step 5", 2)]
