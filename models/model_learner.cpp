@@ -85,7 +85,7 @@ void ModelLearner::use_custom_data(const CustomData& data) {
                    : evaluation_batch(config_, data.partition_input.samples, data.test_samples);
   samples_.emplace(config_, data.partition_input,
                    SamplePlan::Sizes{.test = data.test_samples, .part = part});
-  base::Hash64 hash = hash_after(data.fingerprint);
+  base::Hash64 hash = hash_after(0);  // the Python package compares the samples itself
   hash_partition(hash, samples_->partition());
   fingerprint_ = hash.value();
 }

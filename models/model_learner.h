@@ -72,7 +72,6 @@ class ModelLearner : public sim::Learner {
     PartitionInput partition_input;  ///< its labels and sizes must outlive the learner
     std::int64_t test_samples = 0;
     sim::ModelInputs inputs = {};
-    std::uint64_t fingerprint = 0;
   };
 
   /// A derived constructor calls `use_dataset` or `use_custom_data`, and then `start_at`.

@@ -14,6 +14,8 @@ import consim._task.protocols
 
 __version__: str
 
+numerics_version: int = 17
+
 class InputError(ValueError):
     """Raised for an invalid argument, scenario key or input file, and for a model that consim can't simulate."""
 
@@ -945,7 +947,7 @@ class ScriptRun:
 class ModelInfo:
     """The facts that python/engine/model_info.h lists."""
 
-    def __init__(self, *, parameters: Sequence[tuple[str, Sequence[int]]], buffers: Sequence[tuple[str, Sequence[int]]], aliases: Sequence[tuple[str, str]], initial_buffers: Annotated[NDArray[numpy.float32], dict(shape=(None,), order='C', device='cpu', writable=False)], fingerprint: int, translates: bool, metric_names: Sequence[str], train_samples: int, test_samples: int, labels: Annotated[NDArray[numpy.int32], dict(shape=(None,), order='C', device='cpu', writable=False)], node_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], local_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], input_shape: Sequence[int], outputs: int, is_text: bool, input_mean: Sequence[float], input_deviation: Sequence[float], device: str, library: str, numerics: str, in_processes: bool, needs_calling_thread: bool = False, maps_rows: bool, moves_gradients: bool, output_bytes: int, buffer_owners: Sequence[int], has_round_hooks: bool) -> None: ...
+    def __init__(self, *, parameters: Sequence[tuple[str, Sequence[int]]], buffers: Sequence[tuple[str, Sequence[int]]], aliases: Sequence[tuple[str, str]], initial_buffers: Annotated[NDArray[numpy.float32], dict(shape=(None,), order='C', device='cpu', writable=False)], translates: bool, metric_names: Sequence[str], train_samples: int, test_samples: int, labels: Annotated[NDArray[numpy.int32], dict(shape=(None,), order='C', device='cpu', writable=False)], node_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], local_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], input_shape: Sequence[int], outputs: int, is_text: bool, input_mean: Sequence[float], input_deviation: Sequence[float], device: str, library: str, numerics: str, in_processes: bool, needs_calling_thread: bool = False, maps_rows: bool, moves_gradients: bool, output_bytes: int, buffer_owners: Sequence[int], has_round_hooks: bool) -> None: ...
 
 class Turn:
     """A client's part in a round."""

@@ -151,7 +151,7 @@ class BuiltInRunner(Runner):
         translates: Whether evaluations measure BLEU.
     """
 
-    is_built_in = has_identity = True
+    is_built_in = True
     uncounted = ("aten::masked_fill_", "aten::index_put_")  # of label smoothing; the native build leaves them out too
 
     def __init__(self, task: Task, options: Options) -> None:

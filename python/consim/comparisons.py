@@ -92,6 +92,7 @@ def compare(
     """Tunes a baseline, and finds each method's shortest run that is as accurate, and the fastest of these.
 
     Call it again to resume it, or to add methods or seeds. With another cluster, it reuses the folder's trainings.
+    With custom code, that needs `resume=True` or the same `version`, as for `consim.sweep`.
 
     Args:
         scenario: A scenario as for `consim.run`. Without `arms`, it may be a sweep file whose arms are the methods.
@@ -189,6 +190,7 @@ def _execute(given: Mapping[str, Any], codes: Mapping[str, Any], warn: sweeps.Wa
     arm, is_timing, arms, source = sweep
     code = dict.fromkeys(arms, codes.get(arm, {}))
     heard = sweeps.Warner(lambda _: True) if is_timing else warn
-    done = studies.execute_stage({**given, "arm_code": code}, source, heard)
+    role = method, "timing" if is_timing else "training"
+    done = studies.execute_stage({**given, "arm_code": code, "role": role}, source, heard)
     for name in sorted(done.failures.keys() - done.results.keys()):  # the others have the cause in their results
         raise _engine.InputError(f"{method}: {done.failures[name]}")

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from consim import _engine, runs
 from consim._output._notes import warn_caller
 from consim._result_arguments import Source, path_of
-from consim._resume import identity
+from consim._resume import stored
 
 if TYPE_CHECKING:
     from torch import Tensor, nn
@@ -101,7 +101,7 @@ def evaluate(
         runs.task_of(work)  # rejects the arguments that need a model
     path, notes = str(pathlib.Path(path_of(result)).absolute()), []  # the model may change the working directory
     with contextlib.ExitStack() as stack:
-        stack.enter_context(identity.as_stored([pathlib.Path(path)]))
+        stack.enter_context(stored.with_their_rule([pathlib.Path(path)]))
         runners = runs.Runners(work, stack)
 
         def custom(params: dict[str, Any], clients: int, seed: int) -> tuple[Any, Any, int]:
@@ -110,10 +110,9 @@ def evaluate(
             runners.work = own = work.for_params(params, clients).for_seed(seed)
             runners.prepare_pytorch()
             task = runs.task_of(own)
-            notes.extend(identity.notes_on_frozen(task, path))
+            notes.extend(stored.notes_on_frozen(task, path))
             task = dataclasses.replace(task, data=dataclasses.replace(task.data, keeps_test=True))
             runners.add(runner := Runner(task, own.options))
-            runner.has_identity = True  # no checkpoint needs a fingerprint of the data
             return task, runner, task.use_nodes(clients)
 
         scores = _engine.evaluate(path, options, None if model is None else custom, runners.built_in, warn_caller)

@@ -19,7 +19,7 @@ from consim._data import region_tables
 from consim._output import _notes
 from consim._output import progress as progress_bar
 from consim._output.status import Status
-from consim._resume import identity, rule_state
+from consim._resume import rule_state, run_labels, stored
 from consim._torch import devices, loading, signals, torch_state
 from consim.callbacks import Callback, Dispatcher, check_callbacks
 from consim.context import Context, Params, keyword
@@ -145,8 +145,8 @@ def run(
         resume: Resume an interrupted run of the same scenario from its checkpoint, or extend a finished run that
             has `output.extendable` to more steps.
         overwrite: Replace an existing result.
-        version: A label for the model, loss, data and rule, such as `"v2"`. If given, a stored result is resumed when
-            its label matches, instead of when the fingerprints of the code and data match.
+        version: A label for the model, loss, data and rule, such as `"v2"`. If given, `resume` compares only this label
+            with the stored run's, and not the code and data.
         progress: Show a progress bar in a terminal or notebook if the run takes more than a few seconds.
 
     Returns:
@@ -376,7 +376,7 @@ def prepared(
     options = _engine.RunOptions(pathlib.Path(what.get("directory", ""), what["output"]), **how)
     options.threads, options.device = work.workers, work.device_name
     with contextlib.ExitStack() as kept:
-        kept.enter_context(identity.as_stored(identity.continued_by(options)))
+        kept.enter_context(stored.with_their_rule(stored.continued_by(options)))
         kept.enter_context(devices.selected_on_demand(options.device))  # for the constructor of a rule
         runners = Runners(work, kept)
         if work.program is not None:
@@ -396,35 +396,26 @@ def prepared(
 
             runners.prepare_pytorch()
             task = task_of(work)
-            if identity.began_before(17, options):  # it keeps the batch size with which it began
+            if stored.began_before(17, options):  # it keeps the batch size with which it began
                 task = dataclasses.replace(task, loaders=given_data.Loaders())
             elif marker is not None:  # the sweep's plan has settled the batch size
                 task.loaders.is_overruled = True
             runners.add(runner := training.Runner(task, work.options))
         elif rule is not None and "torch" in sys.modules:  # for `Outbox.call`
             kept.enter_context(torch_state.state.kept())
-        if marker is not None:
-            labeler, notes = identity.of_planned(task, rule, what["scenario"], bool(marker))
-        else:
-            labeler, notes = identity.of_run(identity.Identity(task, rule, work.version), what, options, is_temporary)
+        labeler = run_labels.Labeler(work, task, rule, what, options, execute)
+        labels = labeler.planned if marker is not None else labeler.temporary if is_temporary else labeler.kept
         is_trusted = work.version is not None
         instances = None if rule is None else rule_state.for_run(rule, options, marker is not None, is_trusted)
-
-        def labels(output: str) -> identity.Labels:
-            found = labeler(output)
-            if runner is not None:
-                runner.has_identity = bool(found.model_identity)
-            return found
-
-        if runner is not None and (shapes := next(identity.stored_layouts(options), None)) is not None:
+        if runner is not None and (shapes := next(stored.layouts(options), None)) is not None:
             runner.keep_state(shapes)
             runner.findings.is_layout_stored = True
-            runner.findings.keeps_narrow_buffers = identity.began_before(16, options)
+            runner.findings.keeps_narrow_buffers = stored.began_before(16, options)
         keys = what["scenario"], what["file"], what["set"]
         request = _engine.RunRequest(
             *keys, task=task, runner=runner, rule=instances, make_task=runners.built_in, labels=labels
         )
-        yield Call(work, request, options, hooks, instances, notes)
+        yield Call(work, request, options, hooks, instances, labeler.notes)
     for note in (note for one in runners.all for note in one.findings.notes[one.findings.reported :]):
         _notes.warn(note)  # no run has reported it
 

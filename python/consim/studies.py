@@ -114,7 +114,8 @@ def study(
     The recommendation is the fastest acceptable schedule on the scenario's cluster, and its saving is measured against
     DistributedDataParallel (DDP).
 
-    Call it again to resume it, to add seeds, or to judge the same runs by another metric or tolerance.
+    Call it again to resume it, to add seeds, or to judge the same runs by another metric or tolerance. With custom code,
+    that needs `resume=True` or the same `version`, as for `consim.sweep`.
 
     Args:
         scenario: A scenario with a gossip algorithm, as for `consim.run`.
@@ -173,7 +174,7 @@ def study(
         warn(note)
     stages: dict[str, sweeps.Sweep] = {}  # the last sweep of each folder
     while not stages or planned.advance():
-        stages[planned.sweep.folder] = execute_stage(given, planned.sweep, warn, planned)
+        stages[planned.sweep.folder] = execute_stage({**given, "role": ("", None)}, planned.sweep, warn, planned)
     return Study(planned, folder, next(iter(stages.values())))
 
 
@@ -186,7 +187,7 @@ def sweep_arguments(
             raise _engine.InputError(f"{name}: {cause}")
     bound = inspect.signature(sweeps.sweep).bind(scenario, output_dir=output_dir, **arguments)
     bound.apply_defaults()
-    return dict(bound.arguments)
+    return sweeps.with_decisions(bound.arguments)
 
 
 def execute_stage(

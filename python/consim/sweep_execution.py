@@ -9,7 +9,7 @@ import os
 import pathlib
 import time
 import traceback
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Union
 
 from consim import _engine, runs, sweep_devices
@@ -17,6 +17,7 @@ from consim._executor import markers, parcel, pools, settings
 from consim._output import _notes
 from consim._output.progress import Bar
 from consim._output.status import Status
+from consim._resume.replay import Replay
 from consim._torch import signals
 from consim.callbacks import STOPPED_BY
 from consim.results import Result
@@ -121,20 +122,13 @@ class Execution:
         try:
             self.planned.begin_stage()
             if self.executor is not None and self.total:
-                self._prepare_tasks()
+                arms = {run["arm"] for run in self.all if run["will_run"]}
+                self.parcel = _parcel(self.work, self.arm_code, arms, self.executor, self.marker)
+                _begin_tasks(self.parcel, self.executor, self.marker)
         except BaseException:
             self._release()
             raise
         return self
-
-    def _prepare_tasks(self) -> None:
-        work = dataclasses.replace(self.work, device=sweep_devices.for_executor(self.work.device))
-        needed = self.arm_code.keys() & {run["arm"] for run in self.all if run["will_run"]}
-        arms = {"arms": {name: dict(self.arm_code[name]) for name in sorted(needed)}} if needed else {}
-        self.parcel = parcel.Parcel({**vars(work), **arms}, self.executor, f"{self.marker.path}{parcel.SUFFIX}")
-        if pools.is_process_pool(self.executor):  # it would pickle later, in another thread
-            self.parcel.pack()
-        self.marker.create()
 
     def __exit__(self, *error: object) -> None:
         try:
@@ -163,8 +157,8 @@ class Execution:
             yield f"{stopped} of the reused results were stopped by a callback; for full runs, use another output_dir"
         if self.work.callbacks and self.reused:
             yield _engine.Note(
-                "callbacks aren't called for the results that are reused, and aren't compared with theirs; if they "
-                "would stop a run at another step, choose another output_dir",
+                "callbacks aren't called for the results that are reused; if they would stop a run at another step, "
+                "choose another output_dir",
                 _engine.NoteKind.OTHER_RESULTS,
             )
         while not self.planned.is_over():
@@ -263,6 +257,47 @@ class Execution:
         return [note] if competes else []
 
 
+def repeat(
+    folder: pathlib.Path, work: runs.Work, arguments: Mapping[str, Any], replays: Sequence[tuple[str, Replay]]
+) -> list[str]:
+    """Executes each replay with the code of its arm, where the sweep's runs execute. Returns their differences."""
+    executor, codes = arguments["executor"], arguments.get("arm_code") or {}
+    if executor is None:
+        return [one.execute(with_code(work, codes.get(arm)), runs.execute) for arm, one in replays]
+    marker, cores = markers.Marker(folder), pools.cores_per_run(executor, len(replays))
+    run = {"cores": cores, "can_use_gpu": True, "is_script": False, "has_threaded_kernels": True}
+    with contextlib.closing(_parcel(work, codes, {arm for arm, _ in replays}, executor, marker)) as packed:
+        try:
+            _begin_tasks(packed, executor, marker)
+            tasks = [{**run, "arm": arm, "replay": one} for arm, one in replays]
+            futures = [executor.submit(_make, one, [], packed, str(marker.path)) for one in tasks]
+            while not all(one.done() for one in futures):
+                signals.raise_held()
+                time.sleep(POLLING_INTERVAL)
+        finally:
+            marker.remove()
+    outcomes = [one.result() for one in futures]
+    for (_, one), outcome in zip(replays, outcomes):
+        if outcome.status != Status.COMPLETE:
+            raise _engine.InputError(outcome.rejection) if outcome.rejection else one.failure(outcome.reason)
+    return [one.reason for one in outcomes]
+
+
+def _parcel(
+    work: runs.Work, codes: Mapping[str, Mapping[str, Any]], arms: set[str], executor: Any, marker: markers.Marker
+) -> parcel.Parcel:
+    """Returns the parcel for the tasks of these arms."""
+    work = dataclasses.replace(work, device=sweep_devices.for_executor(work.device))
+    needed = {name: dict(codes[name]) for name in sorted(codes.keys() & arms)}
+    return parcel.Parcel({**vars(work), **({"arms": needed} if needed else {})}, executor, f"{marker.path}{parcel.SUFFIX}")
+
+
+def _begin_tasks(packed: parcel.Parcel, executor: Any, marker: markers.Marker) -> None:
+    if pools.is_process_pool(executor):  # it would pickle later, in another thread
+        packed.pack()
+    marker.create()
+
+
 def _cause(run: dict[str, Any]) -> str:
     """Returns the status of an incomplete result, or else why the run has none."""
     has_result = run["status"] != Status.BLOCKED and os.path.exists(run["output"])
@@ -330,6 +365,10 @@ def _with_modes(modes: dict[str, Any], run: dict[str, Any], execute: Callable[[]
 
 
 def _execute(run: dict[str, Any], begin_from: list[str], work: runs.Work, marker: str, progress: Any = None) -> Outcome:
+    if "replay" in run:
+        with signals.deferred(), sweep_devices.assigned(work.device or "", run, marker) as device:
+            on_device = dataclasses.replace(work, device=device or None)
+            return Outcome(Status.COMPLETE, run["replay"].execute(on_device, runs.execute, marker))
     if run.get("is_pilot"):
         work = dataclasses.replace(work, callbacks=None)
     what = {"scenario": run["scenario"], "file": "", "set": {}, "output": run["output"]}

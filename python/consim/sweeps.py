@@ -20,16 +20,16 @@ from typing import TYPE_CHECKING, Any
 from consim import _engine, runs
 from consim._engine import NoteKind
 from consim._executor import pools
-from consim._fingerprint import evidence
 from consim._output import _notes, metric_names
 from consim._output.status import Status
-from consim._resume import identity, rule_state
+from consim._resume import evidence, identity, reuse
 from consim._torch import devices, signals, torch_state
 from consim.plots import Figure, plot
 from consim.protocol import Algorithm, Protocol
 from consim.results import Result
 from consim.rule import Rule
-from consim.sweep_execution import Execution, Note, with_code
+from consim.sweep_execution import Execution, Note
+from consim.sweep_parts import CODE, Parts
 from consim.tables import table
 
 if TYPE_CHECKING:
@@ -41,8 +41,6 @@ if TYPE_CHECKING:
     from torch.optim import Optimizer
 
     from consim.callbacks import Callback
-
-_CODE = ("rule", "loss", "step", "optimizer", "scheduler")  # the arguments that an arm can replace
 
 _ONE_INITIALIZATION = (
     "model: all seeds start from the same initial parameters, so their spread leaves out that source of variance; to "
@@ -123,6 +121,7 @@ def sweep(
     set: Mapping[str, Any] | None = None,
     output_dir: str | os.PathLike[str],
     executor: Executor | None = None,
+    resume: bool = False,
     retry_failed: bool = False,
     overwrite: bool = False,
     keep_outdated: bool = False,
@@ -151,7 +150,8 @@ def sweep(
 ) -> Sweep:
     """Runs a scenario for every combination of values, optionally after tuning its hyperparameters.
 
-    After an interruption, call `sweep` again: it skips finished runs and resumes the rest.
+    After an interruption, call `sweep` again: it skips finished runs and resumes the rest. With a custom model, rule or
+    program, that needs `resume=True` or the same `version`.
 
     Args:
         scenario: A scenario as for `consim.run`. Without `arms`, `axes` and `tune`, a path names a sweep file
@@ -166,8 +166,11 @@ def sweep(
         output_dir: The folder for the results.
         executor: Runs the points, through its `submit` method: an executor of `concurrent.futures`, submitit or a
             similar library (docs/executors.md). By default, this process runs them one after another.
+        resume: Reuse and resume the folder's runs of custom code, unless a comparison shows that the code or the data
+            have changed. That comparison repeats a few steps of each arm.
         retry_failed: Also repeat runs that failed or diverged.
-        overwrite: Replace results in the folder that are outdated, or come from other settings or other input files.
+        overwrite: Replace the results that can't be reused: those that are outdated, come from other settings or input
+            files, or come from custom code without `resume` or the same `version`.
         keep_outdated: Reuse and resume the runs of another numerics version of consim, which are otherwise rejected.
             New runs then get the defaults that those had.
         program: A `torch.distributed` function that each run launches, as with `consim.launch`. It gets the keys
@@ -185,7 +188,7 @@ def sweep(
             give it a parameter `lr`.
         scheduler: A function of the optimizer that returns a learning rate scheduler.
         metrics: Custom metrics by name. `tune` can select by them, as in `{"highest": "test_f1"}`.
-        callbacks: Callbacks for each run, including trials. They don't decide whether a result is reused.
+        callbacks: Callbacks for each run, including trials.
         rule: A custom algorithm, as for `consim.run`.
         params: Your own hyperparameters, as for `consim.run`. `axes` and `tune` vary them as `"params.NAME"`.
         threads: The number of workers per run. By default, the runs on a pool share the cores.
@@ -194,15 +197,16 @@ def sweep(
         kernels: Use consim's faster CPU kernels, as for `consim.run`.
         device: The device that computes gradients, as for `consim.run`. With `"auto"`, each run on an executor gets the
             least loaded GPU of its machine.
-        version: A label for the custom code and data, which replaces their fingerprints when results are reused.
+        version: A label for the custom code and data, such as `"v2"`. Runs with the same label are reused without a
+            comparison of the code and data.
         progress: Show progress bars in a terminal or notebook if the sweep takes more than a few seconds.
 
     Returns:
         The results, the failures and the tuned values.
 
     Raises:
-        InputError: The sweep is invalid, the folder has outdated results or those of other settings, all trials of a
-            group diverged, or an object can't be sent to the executor's workers.
+        InputError: The sweep is invalid, the folder has results that can't be reused, all trials of a group
+            diverged, or an object can't be sent to the executor's workers.
 
     Example:
         >>> tune = {"axes": {"optimizer.learning_rate": [0.01, 0.1, 1.0]}, "seeds": [101], "lowest": "train_loss"}
@@ -212,11 +216,17 @@ def sweep(
         >>> list(consim.sweep("quadratic-ring", arms=arms, output_dir="methods").results)
         ['ddp', 'mine']
     """
-    arguments = dict(locals())
+    arguments = with_decisions(locals())
     tune = tune and {**tune, **{key: as_quantity(tune[key], metrics) for key in ("highest", "lowest") if key in tune}}
     with signals.deferred():
         tables, arguments["arm_code"] = (None, None) if arms is None else _arms(arms, arguments)
         return execute(arguments, _source(scenario, axes, tune, tables))
+
+
+def with_decisions(arguments: Mapping[str, Any]) -> dict[str, Any]:
+    """Adds to the arguments of `sweep` what all sweeps of one call share. Its runs may change the callbacks."""
+    decisions = reuse.Reuse(arguments["resume"], arguments["overwrite"], arguments["version"], is_sweep=True)
+    return {**arguments, "reuse": decisions, "of_callbacks": identity.of_arguments(callbacks=arguments["callbacks"])}
 
 
 def split_arm(name: str, arm: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
@@ -231,11 +241,11 @@ def split_arm(name: str, arm: Mapping[str, Any]) -> tuple[dict[str, Any], dict[s
             f'arms: {name}: found {arm!r}; expected a dict of scenario keys and code, such as {{"rule": MyRule}}'
         )
     keys, code = {}, {}
-    shared = {field.name for field in dataclasses.fields(runs.Work)} - {"params", *_CODE}
+    shared = {field.name for field in dataclasses.fields(runs.Work)} - {"params", *CODE}
     for key, value in arm.items():
         if key in shared:
-            raise _engine.InputError(f"arms: {name}: {key}: all arms share it; an arm can replace {', '.join(_CODE)}")
-        if key not in _CODE or (key == "optimizer" and isinstance(value, Mapping)):
+            raise _engine.InputError(f"arms: {name}: {key}: all arms share it; an arm can replace {', '.join(CODE)}")
+        if key not in CODE or (key == "optimizer" and isinstance(value, Mapping)):
             keys[key] = value
         elif value is None or callable(value) or (key == "rule" and isinstance(value, (Rule, Protocol))):
             code[key] = value
@@ -287,52 +297,6 @@ def _changes(keys: Mapping[str, Any], model: Any) -> dict[str, Any]:
     return changes
 
 
-class _Parts:
-    """Makes the task, the rule and the labels with which the engine plans the points of an arm.
-
-    Attributes:
-        codes: For each arm, a number for its code and whether that has a rule. "" stands for arms without their own.
-        is_custom: Whether any point has custom code.
-        notes: Warnings about the results that are reused.
-    """
-
-    def __init__(self, work: runs.Work, arguments: Mapping[str, Any], folder: pathlib.Path) -> None:
-        self._work, self._arguments, self._folder = work, arguments, folder
-        self._code = {"": {}, **{name: code for name, code in (arguments.get("arm_code") or {}).items() if code}}
-        self.codes: dict[str, tuple[int, bool]] = {}
-        numbers: dict[tuple[int, ...], int] = {}
-        for name, code in self._code.items():
-            own = with_code(work, code)
-            objects = tuple(id(getattr(own, argument)) for argument in _CODE)
-            self.codes[name] = numbers.setdefault(objects, len(numbers)), own.rule is not None
-        self.is_custom = work.model is not None or work.rule is not None or len(self._code) > 1
-        self.notes: list[str] = []
-        self._seeded: dict[str, runs.Work] = {}  # only for the latest params, to keep only one model
-        self._made: dict[int, tuple[Any, ...]] = {}
-
-    def __call__(self, arm: str, params: dict[str, Any], clients: int = 0) -> tuple[Any, ...]:
-        work, arm = self._work.for_params(params, clients), arm if arm in self._code else ""
-        if (key := repr((params, work.clients))) not in self._seeded:
-            self._made.clear()
-            self._seeded = {key: work.for_seed(identity.REFERENCE_SEED)}
-        if (number := self.codes[arm][0]) not in self._made:
-            self._made[number] = self._make(with_code(self._seeded[key], self._code[arm]), arm)
-        return self._made[number]
-
-    def _make(self, work: runs.Work, arm: str) -> tuple[Any, ...]:
-        try:
-            task, rule = runs.task_of(work), runs.instance_of(work.rule, work.params)
-        except _engine.InputError as error:
-            raise _engine.InputError(f"arms: {arm}: {error}") if arm else error from None
-        is_plain = task is None and rule is None and any(has_rule for _, has_rule in self.codes.values())
-        own = identity.Identity(task, rule, None if is_plain else work.version)  # the version is that of other arms
-        keys = [self._arguments.get(name) for name in ("scenario", "axes", "set", "arms")]
-        has_arms = self._arguments.get("arm_code") is not None
-        found = identity.of_sweep(own, self._folder, keys, self._arguments["overwrite"], has_arms)
-        found.notes = self.notes
-        return task, rule and rule_state.Instances(rule), found.labels
-
-
 def execute(
     arguments: Mapping[str, Any],
     source: _engine.SweepRequest,
@@ -342,7 +306,7 @@ def execute(
     """Runs the sweep in `source` with the arguments of `sweep`. It may be a stage of a `study`.
 
     The optional argument "arm_code" maps the names of arms to their own code, as `split_arm` returns it. Arms share
-    phases only if their code consists of the same objects."""
+    phases only if their code consists of the same objects. For the optional argument "role", see `Parts`."""
     work = runs.Work.of(arguments)
     pools.prepare(arguments["executor"], {**vars(work), "arms": arguments.get("arm_code")})
     folder = pathlib.Path(arguments["output_dir"]).absolute()
@@ -350,18 +314,20 @@ def execute(
         raise _engine.InputError(f"output_dir: {folder} is a file; expected a folder")
     warn_once = warn_once or Warner()
     changes = _changes(arguments["set"] or {}, work.model)
-    program_notes: list[str] = []
     if work.program is not None:
-        changes["script.function"], program_notes = _program_name(work)
+        if not callable(work.program) or work.model is not None:
+            raise _engine.InputError("program: expected a function, and no model= with it; for a script, set script.path")
+        changes["script.function"] = identity.name_of_program(work.program, work.version)
 
     def warn(notes: Iterable[Note]) -> None:
         for note in notes:
             warn_once(*(note if isinstance(note, tuple) else (note, "")))
 
-    parts = _Parts(work, arguments, folder)
+    parts = Parts(work, arguments, folder)
     with _planning(work) as notes:
         if not parts.is_custom:
-            parts("", {})  # reports the arguments that need custom code
+            runs.task_of(work)  # reports the arguments that need custom code
+            notes += [reuse.IDLE_VERSION] * (work.version is not None)
         params = runs.settings(None, arguments["params"])
         source = source.completed(str(folder), changes, params, work.model is not None, parts.codes)
         existing = {name: arguments[name] for name in ("retry_failed", "overwrite", "keep_outdated")}
@@ -372,9 +338,8 @@ def execute(
     if study is not None:
         study.write_sweep()
     while True:
-        warn([*notes, *planned.notes(), *parts.notes])
+        warn([*notes, *planned.notes(), *arguments["reuse"].notes])
         with Execution(planned, folder, work, arguments) as stage:
-            warn(program_notes if stage.reused else [])
             warn(stage.run())
         warn_once.end_batch()
         signals.raise_held()
@@ -393,23 +358,6 @@ def execute(
     warn(planned.final_notes())
     warn_once(_note_on_failures(done, planned.is_tuning), kind=NoteKind.FAILED_RUNS)
     return done
-
-
-def _program_name(work: runs.Work) -> tuple[str, list[str]]:
-    """Names a launched function with a fingerprint of its code and values, so that a change isn't taken for it.
-
-    Also returns the notes for reused results, which store nothing else of the function."""
-    from consim._fingerprint import description, hidden, source
-
-    if not callable(work.program) or work.model is not None:
-        raise _engine.InputError("program: expected a function, and no model= with it; for a script, set script.path")
-    label, notes = work.version, []
-    if label is None:
-        found = description.describe(work.program)
-        label = source.short_hash([found.code.digest.partition("/")[0], str(found.values), str(found.paths)])
-        if unseen := [hidden.title_of(key) for key in hidden.signals([found])]:
-            notes.append(identity.note_on_unseen(unseen, label))
-    return f"{getattr(getattr(work.program, 'func', work.program), '__qualname__', 'function')} ({label})", notes
 
 
 def _source(

@@ -277,8 +277,26 @@ Scenario scenario_with(RunRequest request, const std::vector<std::string>& more)
 Labels labels_in(const std::string& text) {
   const description::Value root = description::parse_document(text, "");
   const bool has_rule = string_at(root, "algorithm.kind") == "given";
-  return {string_at(root, "workload.model.type"), string_at(root, "workload.model.identity"),
+  return {string_at(root, "workload.model.type") + string_at(root, "script.function"),
+          string_at(root, "workload.model.identity"),
           has_rule ? string_at(root, "algorithm.name") : "", string_at(root, "algorithm.identity")};
+}
+
+void relabel(const Labels& labels, Scenario& scenario) {
+  if (scenario.script && scenario.script->function && !labels[0].empty())
+    scenario.script->function = labels[0];
+  if (auto* workload = std::get_if<NetworkWorkload>(&scenario.workload))
+    if (auto* model = std::get_if<models::GivenNetwork>(&workload->model))
+      *model = {labels[0], labels[1]};
+  const auto of_rule = [&](scenarios::AlgorithmConfig& algorithm) {
+    if (auto* rule = std::get_if<sim::GivenRule::Config>(&algorithm.rule); rule && rule->code) {
+      rule->name = labels[2];
+      rule->identity = labels[3];
+    }
+  };
+  of_rule(scenario.algorithm);
+  for (scenarios::Phase& phase : scenario.phase)
+    if (phase.algorithm) of_rule(*phase.algorithm);
 }
 
 void put(const Given& given, Scenario& scenario, bool has_rate_key) {

@@ -33,10 +33,13 @@ struct Given {
   nb::object runner = {};  ///< the protocols.Runner of `task`, for task_of()
 };
 
-/// The name and the identity of the model, then those of the rule; empty where there is none.
+/// The name and the identity of the model, then those of the rule; empty where there is none. The
+/// name of a launched function takes the place of the model's.
 using Labels = std::array<std::string, 4>;
 /// Reads the labels from the text of a stored scenario.
 Labels labels_in(const std::string& text);
+/// Replaces the labels of a scenario that put() has completed.
+void relabel(const Labels& labels, scenarios::Scenario& scenario);
 
 struct RunRequest {
   std::string text;                   ///< the scenario as TOML

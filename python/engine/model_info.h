@@ -26,8 +26,7 @@ struct ModelInfo {
   Shapes parameters, buffers;
   Aliases aliases;  ///< further names of tied tensors
   Array<float> initial_buffers;
-  std::uint64_t fingerprint = 0;  ///< the hash in checkpoints, unless the model has an identity
-  bool translates = false;        ///< evaluations of a built-in model measure BLEU
+  bool translates = false;  ///< evaluations of a built-in model measure BLEU
   std::vector<std::string> metric_names;
 
   // The caller's data. The engine knows these facts about its own.

@@ -8,6 +8,7 @@
 #include "base/cores.h"
 #include "base/errors.h"
 #include "base/locks.h"
+#include "base/numerics_version.h"
 #include "base/option_names.h"
 #include "python/engine/bindings.h"
 #include "python/engine/callback.h"
@@ -49,6 +50,7 @@ NB_MODULE(_engine, module) {
 
   nb::set_leak_warnings(false);  // Python may exit while an interrupted run holds objects
   module.attr("__version__") = run::program_version();
+  module.attr("numerics_version") = base::kNumericsVersion;
   const nb::exception<base::InputError> input_error(module, "InputError", PyExc_ValueError);
   input_error.attr("__module__") = "consim";
   nb::register_exception_translator(translate_input_error, input_error.ptr());

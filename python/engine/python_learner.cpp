@@ -304,8 +304,7 @@ void PythonLearner::use_given_data() {
                           .least = batch_size(),
                           .sizes = sizes_},
       .test_samples = info_.test_samples,
-      .inputs = inputs,
-      .fingerprint = info_.fingerprint};
+      .inputs = inputs};
   use_custom_data(custom);
   split_local_tests(copy_of<std::int64_t>(info_.local_samples));
 }

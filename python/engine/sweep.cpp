@@ -1,5 +1,6 @@
 // Plans the runs of a sweep, which python/consim/sweeps.py then executes.
 #include <fmt/format.h>
+#include <nanobind/stl/array.h>
 #include <nanobind/stl/map.h>
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/pair.h>
@@ -87,7 +88,8 @@ std::string name_of_run(const run::Batch& batch, const run::PlannedRun& one) {
 class Sweep {
  public:
   /// `parts_of` returns the task, the rule and the labels for an arm, a dict of params and a
-  /// number of clients. It is None if the sweep has no custom code.
+  /// number of clients. Its method `decide` then returns the final labels of each output, and the
+  /// params to omit (python/consim/sweep_parts.py). It is None if the sweep has no custom code.
   Sweep(scenarios::SweepRequest sweep, nb::object parts_of, Codes codes, bool retry_failed,
         bool overwrite, bool keep_outdated)
       : parts_of_(std::move(parts_of)), codes_(std::move(codes)) {
@@ -201,9 +203,21 @@ class Sweep {
       point.code = code_of(codes_, point.arm).first;
       by_code[point.code].push_back(&point);
     }
-    for (const auto& [code, some] : by_code)
-      if (!parts_of_.is_none()) put_given(some);
+    if (!parts_of_.is_none()) {
+      for (const auto& [code, some] : by_code) put_given(some);
+      apply_decisions(points);
+    }
     return run::plan_batch(std::move(points), existing);
+  }
+
+  void apply_decisions(std::vector<SweepPoint>& points) const {
+    const nb::object decisions = parts_of_.attr("decide")();
+    for (SweepPoint& point : points) {
+      const nb::object decision = decisions[nb::cast(point.scenario.output.path.value_or(""))];
+      relabel(nb::cast<Labels>(decision[0]), point.scenario);
+      for (const auto& name : nb::cast<std::vector<std::string>>(decision[1]))
+        point.scenario.params.erase(name);
+    }
   }
 
   // The points have the same custom code.

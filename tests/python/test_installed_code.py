@@ -15,7 +15,7 @@ from interruption import Crash
 from torch.nn import functional as F
 
 import consim
-from consim._fingerprint import installed, packages, source
+from consim._state import installed
 from consim.launcher import callers
 
 SCENARIO = {"topology": {"family": "ring", "nodes": 3}, "workload": {"batch_size": 4}, "run": {"steps": 6}}
@@ -95,18 +95,18 @@ class Files(Case):
         ]:
             with self.subTest(folder):
                 file = str(self.write(folder, {"zoo/__init__.py": "", **metadata}) / "zoo/__init__.py")
-                self.assertEqual((source.is_library_file(file), callers._is_own(file, "zoo")), (expected, not expected))
+                self.assertEqual((installed.is_library_file(file), callers._is_own(file, "zoo")), (expected, not expected))
 
     def test_a_folder_whose_name_extends_that_of_consim_is_the_users(self):
-        self.assertTrue(source.is_library_file(consim.__file__))
-        self.assertFalse(source.is_library_file(consim.__path__[0] + "_experiments/train.py"))
+        self.assertTrue(installed.is_library_file(consim.__file__))
+        self.assertFalse(installed.is_library_file(consim.__path__[0] + "_experiments/train.py"))
 
     def test_a_later_installation_is_found(self):
         root = self.write("work", {"train.py": ""})
-        self.assertFalse(source.is_library_file(str(root / "train.py")))
+        self.assertFalse(installed.is_library_file(str(root / "train.py")))
         self.write("work", {"zoo/__init__.py": "", **RECORD})
         os.utime(root, (1, 1))  # the clock of a file system may be coarse
-        self.assertTrue(source.is_library_file(str(root / "zoo/__init__.py")))
+        self.assertTrue(installed.is_library_file(str(root / "zoo/__init__.py")))
 
     def test_symbolic_links(self):
         store, project = self.write("store", {"zoo/__init__.py": "", **RECORD}), self.write("own", {"zoo/a.py": ""})
@@ -118,26 +118,20 @@ class Files(Case):
             with self.subTest(folder):
                 link = self.write(folder, {"other.py": "", **metadata}) / "zoo"
                 link.symlink_to(target / "zoo")
-                self.assertEqual(source.is_library_file(str(link / file)), expected)
+                self.assertEqual(installed.is_library_file(str(link / file)), expected)
 
     def test_a_namespace_package_is_a_library_unless_the_user_adds_to_it(self):
         root = self.write("target", {"zoo/a/b.py": "", "zoo-1.dist-info/RECORD": "zoo/a/b.py,,"})
         own = self.write("own", {"zoo/c.py": ""})
         for roots, expected in [([root], True), ([root, own], False)]:
             module = mock.Mock(spec=[], __path__=[str(one / "zoo") for one in roots])
-            self.assertEqual(source.is_library_module(module), expected)
+            self.assertEqual(installed.is_library_module(module), expected)
 
-    def test_a_zipped_package_is_a_library_whose_changes_are_noticed(self):
-        def write(text):
-            with zipfile.ZipFile(self.folder / "bundle.zip", "w") as archive:
-                for name, content in {"zoo/__init__.py": text, **RECORD}.items():
-                    archive.writestr(zipfile.ZipInfo(name), content)
-
-        write("A = 1")
-        self.assertTrue(source.is_library_module(self.imported(self.folder / "bundle.zip")))
-        before = packages.signals(["zoo"])
-        write("A = 2")
-        self.assertNotEqual(packages.signals(["zoo"]), before)
+    def test_a_zipped_package_is_a_library(self):
+        with zipfile.ZipFile(self.folder / "bundle.zip", "w") as archive:
+            for name, content in {"zoo/__init__.py": "", **RECORD}.items():
+                archive.writestr(zipfile.ZipInfo(name), content)
+        self.assertTrue(installed.is_library_module(self.imported(self.folder / "bundle.zip")))
 
 
 class Runs(Case):
@@ -157,15 +151,12 @@ class Runs(Case):
         self.run_to("a.h5", self.task("target", RECORD), resume=True)
         self.assertEqual(self.zoo.loaded, [])
 
-    def test_an_edit_is_rejected_in_the_users_code_and_noted_in_an_installed_package(self):
-        edited = ZOO + "\nModel.extra_repr = lambda self: ''"
-        self.run_to("a.h5", self.task("my-packages", {}))
-        with self.assertRaisesRegex(consim.InputError, "the model's code"):
-            self.run_to("a.h5", self.task("my-packages", {}, edited), resume=True)
-        self.run_to("b.h5", self.task("target", RECORD))
-        with self.assertWarnsRegex(UserWarning, r"installed code has changed \(zoo\)"):
-            task, keys = self.task("target", RECORD, edited), {"run.checkpoint_every_steps": 3}
-            consim.run(SCENARIO, **task, output=self.folder / "b.h5", set=keys, resume=True)
+    def test_an_edit_is_found_in_the_source_of_the_users_code_and_in_the_steps_of_an_installed_package(self):
+        edited = ZOO.replace("value / 2", "value / 3")
+        for folder, metadata, cause in [("my-packages", {}, "source of the model"), ("target", RECORD, "repeating")]:
+            self.run_to(f"{folder}.h5", self.task(folder, metadata))
+            with self.assertRaisesRegex(consim.InputError, cause):
+                self.run_to(f"{folder}.h5", self.task(folder, metadata, edited), resume=True)
 
     def test_a_checkpoint_of_the_former_rule_resumes(self):
         for folder, metadata in {"target": RECORD, "my-packages": {}}.items():
@@ -174,28 +165,11 @@ class Runs(Case):
                     expected = self.run_to(f"{folder}-whole.h5", self.task(folder, metadata))
                     with self.assertRaises(ConnectionError):
                         self.run_to(f"{folder}.h5", self.task(folder, metadata), callbacks=[Crash(5)])
-                if folder == "target":  # as the releases with that rule have hashed the code of ZOO
-                    self.assertIn("model.code=6d222258/", expected.scenario_text())
                 watcher = Crash(None)
                 result = self.run_to(f"{folder}.h5", self.task(folder, metadata), callbacks=[watcher], resume=True)
                 self.assertEqual(watcher.seen[0], 4)
                 torch.testing.assert_close(result.state_dict(), expected.state_dict(), rtol=0, atol=0)
                 self.assertFalse(installed.rules.is_former)
-
-    def test_a_sweep_reuses_results_of_the_former_rule_unless_the_code_differs(self):
-        def sweep(folder, task):
-            with warnings.catch_warnings():
-                warnings.simplefilter("ignore")
-                consim.sweep(SCENARIO, axes={"seed": [1]}, **task, output_dir=self.folder / folder / "results")
-            return {one: one.stat().st_mtime_ns for one in (self.folder / folder).glob("results/*.h5")}
-
-        for folder, metadata in {"target": RECORD, "my-packages": {}}.items():
-            with self.subTest(folder):
-                with installed.rules.using(former=True):
-                    stored = sweep(folder, self.task(folder, metadata))
-                self.assertEqual((len(stored), sweep(folder, self.task(folder, metadata))), (1, stored))
-                with self.assertRaisesRegex(consim.InputError, "differences in"):
-                    sweep(folder, {**self.task(folder, metadata), "loss": F.multi_margin_loss})
 
 
 if __name__ == "__main__":

@@ -32,17 +32,16 @@ def enter_archive(test, revision):
 
 
 def keep_outdated(*functions):
-    """Applies the changelog's upgrade step to the unpacked program."""
+    """Applies the changelog's upgrade steps to the unpacked program."""
     program = pathlib.Path("program.py")
     call = rf"(consim\.(?:{'|'.join(functions)})\(.*?)output_dir="
-    program.write_text(re.sub(call, r"\1keep_outdated=True, output_dir=", program.read_text()))
+    program.write_text(re.sub(call, r"\1keep_outdated=True, resume=True, output_dir=", program.read_text()))
 
 
 class Release5e45d5a9(unittest.TestCase):
     def setUp(self):
         enter_archive(self, "5e45d5a9")
 
-    @unittest.skipUnless(sys.version_info[:2] == (3, 11), "that release fingerprinted the bytecode of Python 3.11")
     def test_its_program_keeps_finished_runs_and_resumes_the_paused_one(self):
         keep_outdated("sweep")
         finished = {name: pathlib.Path(name).read_bytes() for name in FINISHED}

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import functools
 import threading
 import types
 from collections.abc import Callable
 from typing import Any
 
+import cloudpickle
 import numpy
 import torch
 from torch import Tensor
@@ -16,7 +18,6 @@ from torch import Tensor
 from consim import _engine
 from consim._data import collation
 from consim._data.samples import NO_LABELS, Items, Place, Samples, UserSamples
-from consim._fingerprint.description import describe
 from consim._state import reach
 from consim._torch import torch_state
 from consim._torch.nested import tensors_in
@@ -156,10 +157,10 @@ class PerNode(UserSamples):
 
 def _collate_alike(one: Any, other: Any) -> bool:
     """Whether two sets of Items have collate functions with the same code and values."""
-    if one.collate_fn == other.collate_fn:
-        return True
-    first, second = describe(one.collate_fn), describe(other.collate_fn)
-    return first.code.matches(second.code) and first.values.matches(second.values)
+    with contextlib.suppress(Exception):  # then nothing shows that they are alike
+        first, second = one.collate_fn, other.collate_fn
+        return bool(first == second or cloudpickle.dumps(first) == cloudpickle.dumps(second))
+    return False
 
 
 def indices_of(partition: Any, samples: int) -> list[numpy.ndarray]:

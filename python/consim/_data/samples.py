@@ -48,6 +48,7 @@ class Samples(ABC):
     is_in_memory = False  # batches are pairs of tensors, and reading them runs none of the user's code
     augments = False  # whether training batches already have the augmentation of `workload.augment`
     generators: Sequence[Any] = ()  # the dataset's own random generators, which the run seeds
+    fingerprint = 0  # a hash of the samples, if `contents` doesn't have them
     collate: Callable[[list[Any]], Any] | None = None  # if set, `read` returns single samples for it
 
     @abstractmethod

@@ -24,8 +24,7 @@ from typing import Any, BinaryIO, NamedTuple
 
 from consim import _engine
 from consim._executor import pickling, pools, settings
-from consim._executor.references import Found, References, Variable, is_shared_tensor
-from consim._fingerprint import description, hidden
+from consim._executor.references import Found, References, Variable, is_module, is_shared_tensor, is_sink
 from consim._output import relayed_warnings
 
 SUFFIX = ".arrays"
@@ -105,7 +104,7 @@ class Parcel:
         self.notes += [
             f"{one.name}: pickling undoes its compile() for the executor; pass a function that makes the model"
             for one in references.found
-            if description.is_module(one.value) and vars(one.value).get("_compiled_call_impl")
+            if is_module(one.value) and vars(one.value).get("_compiled_call_impl")
         ][:1]
         # Only the executor's own pickler can pass these on in working order.
         passed = [one.value for one in references.found if _is_channel(one)]
@@ -287,11 +286,17 @@ def _assign(namespace: dict[str, Any], name: str, value: Any, is_alias: bool, st
     own = namespace.get(name, _MISSING)
     if own is _MISSING:
         stack.callback(namespace.pop, name, None)
-    elif own is value or (not is_alias and hidden.are_alike(own, value)):
+    elif own is value or (not is_alias and _are_alike(own, value)):
         return
     else:
         stack.callback(namespace.__setitem__, name, own)
     namespace[name] = value
+
+
+def _are_alike(one: Any, other: Any) -> bool:
+    with contextlib.suppress(Exception):  # the worker's own value may not be picklable
+        return pickling.dumps(one, {})[:2] == pickling.dumps(other, {})[:2]
+    return False
 
 
 def _usable_references(arguments: Mapping[str, Any]) -> References:
@@ -312,7 +317,7 @@ def _usable_references(arguments: Mapping[str, Any]) -> References:
 def _notes_on_records(references: References, before: Mapping[str, Any]) -> list[str]:
     """Flushes the writers, since a pool's worker exits without doing so. Returns notes on what the caller won't see."""
     files, notes = references.files(), []
-    for one in [*(one for one in references.found if hidden.is_sink(one.value)), *files]:
+    for one in [*(one for one in references.found if is_sink(one.value)), *files]:
         try:
             getattr(one.value, "flush", int)()
         except ValueError:  # it is closed

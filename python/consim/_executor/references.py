@@ -9,6 +9,7 @@ import collections
 import contextlib
 import functools
 import gc
+import importlib.util
 import io
 import numbers
 import queue
@@ -20,7 +21,8 @@ from typing import Any, NamedTuple
 
 import numpy
 
-from consim._fingerprint import description, hidden, source
+from consim._executor.uses import uses_of
+from consim._state.installed import is_library, is_library_file, is_library_module
 
 Variable = tuple[str, str]  # the names of a module and of a variable in it
 
@@ -28,6 +30,7 @@ _MAX_ITEMS = 1000  # that are searched of each container; the items of larger on
 _MAX_LIBRARY_DEPTH = 6  # the thread of a SummaryWriter is at depth 4
 _MAX_WATCHED_BYTES = 1 << 24
 _COLLECTIONS = (list, tuple, set, frozenset, collections.deque)
+_PLAIN_BASES = ("object", "Generic", "ABC", "Dataset", "SimpleNamespace", "Namespace", "_AttributeHolder")
 _INPUTS = ("train", "test", "local_test", "partition", "rule")
 
 
@@ -93,11 +96,11 @@ class References:
     def _search(self, found: Found) -> None:
         name, value = found.name, found.value
         if isinstance(value, types.ModuleType):
-            self._modules += [] if source.is_library_module(value) else [value]
+            self._modules += [] if is_library_module(value) else [value]
         elif isinstance(value, types.FunctionType):
             self._search_function(found)
         elif isinstance(value, type):
-            if not source.is_library(value):
+            if not is_library(value):
                 self._add_definition(value)
                 members = [(f"{value.__name__}.{key}", one) for key, one in vars(value).items()]
                 self._add(Found(*one) for one in [*members, *((name, base) for base in value.__bases__)])
@@ -108,29 +111,29 @@ class References:
             self._add(_part(found, f"[{i}]", one) for i, one in zip(range(_MAX_ITEMS), value))
         elif isinstance(value, (types.MethodType, types.BuiltinMethodType, functools.partial)):
             self._add(found._replace(value=one) for one in gc.get_referents(value))
-        elif found.library_depth < _MAX_LIBRARY_DEPTH and not hidden.is_logger(value):
+        elif found.library_depth < _MAX_LIBRARY_DEPTH and not _is_logger(value):
             self._search_object(found)
-        if not source.is_library(type(value)):
+        if not is_library(type(value)):
             self._add([Found(type(value).__name__, type(value))])
 
     def _search_function(self, found: Found) -> None:
         function, code = found.value, found.value.__code__
-        is_library = source.is_library_file(code.co_filename)
+        is_installed = is_library_file(code.co_filename)
         self._add_definition(function)
         for name, cell in zip(code.co_freevars, function.__closure__ or ()):
             with contextlib.suppress(ValueError):  # an empty cell
                 value = cell.cell_contents
-                self._add([_within(found, value) if is_library else Found(name, value)])
-        if is_library:
+                self._add([_within(found, value) if is_installed else Found(name, value)])
+        if is_installed:
             return
-        uses = source.uses_of(code)
+        uses = uses_of(code)
         self._names |= uses.names
         self.written.update(*(one for one in uses.assigned | uses.mutated if one[0] != "self"))
         self._add_variables(function.__globals__, uses.globals)
         defaults = [*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()]
         self._add(Found(f"a default argument of {function.__name__}", one) for one in defaults)
         self._add(Found(f"{function.__name__}.{key}", one) for key, one in vars(function).items())
-        self._add(Found(name, description.users_module(name, level, function)) for name, level in uses.imports)
+        self._add(Found(name, _users_module(name, level, function)) for name, level in uses.imports)
 
     def _add_definition(self, code: Any) -> None:
         """A function or a class of the main module is also one of its variables."""
@@ -140,10 +143,10 @@ class References:
 
     def _search_object(self, found: Found) -> None:
         value = found.value
-        is_module = description.is_module(value)
-        if is_module or not source.is_library(type(value)) or description.has_plain_bases(type(value)):
-            owner = Found(found.name, value, 0, found.is_input or is_module)
-            self._add(_part(owner, f".{key}", one) for key, one in description.attributes_of(value).items())
+        is_plain = all(base.__name__ in _PLAIN_BASES for base in type(value).__mro__ if is_library(base))
+        if is_module(value) or is_plain or not is_library(type(value)):
+            owner = Found(found.name, value, 0, found.is_input or is_module(value))
+            self._add(_part(owner, f".{key}", one) for key, one in _attributes_of(value).items())
         else:
             self._add(_within(found, one) for one in gc.get_referents(value) if not isinstance(one, type))
 
@@ -155,6 +158,50 @@ def _part(owner: Found, suffix: str, value: Any) -> Found:
 
 def _within(owner: Found, value: Any) -> Found:
     return owner._replace(value=value, library_depth=owner.library_depth + 1)
+
+
+def _attributes_of(value: Any) -> dict[str, Any]:
+    found = dict(getattr(value, "__dict__", {}))
+    for base in type(value).__mro__:
+        for key, slot in vars(base).items() if "__slots__" in vars(base) else ():
+            if isinstance(slot, types.MemberDescriptorType):
+                with contextlib.suppress(AttributeError):  # an empty slot
+                    found[key] = slot.__get__(value)
+    return found
+
+
+def _users_module(name: str, level: int, function: types.FunctionType) -> types.ModuleType | None:
+    """Returns the module that a function imports, unless it is a library. The function may not have run yet."""
+    with contextlib.suppress(Exception):  # the function reports that, if it gets there
+        name = importlib.util.resolve_name("." * level + name, function.__globals__.get("__package__"))
+        top = name.partition(".")[0]
+        if (package := sys.modules.get(top)) is None and (spec := importlib.util.find_spec(top)):
+            package = importlib.util.module_from_spec(spec)  # which doesn't run its code
+        if not is_library_module(package):
+            return importlib.import_module(name)
+    return None
+
+
+def is_module(value: Any) -> bool:
+    torch = sys.modules.get("torch")
+    return torch is not None and isinstance(value, torch.nn.Module)
+
+
+def _is_logger(value: Any) -> bool:
+    return is_library(kind := type(value)) and all(hasattr(kind, one) for one in ("debug", "info", "warning"))
+
+
+def is_sink(value: Any) -> bool:
+    """Returns whether a value is a library's object that code can only write to, such as a SummaryWriter."""
+    kind = type(value)
+    if issubclass(kind, io.IOBase):
+        with contextlib.suppress(ValueError):  # it is closed
+            return value in (sys.stdout, sys.stderr) or not value.readable()
+        return True
+    writes = hasattr(kind, "writerow") or (
+        hasattr(kind, "close") and (hasattr(kind, "flush") or hasattr(kind, "write"))
+    )
+    return writes and is_library(kind) and not (hasattr(kind, "read") or hasattr(kind, "__getitem__"))
 
 
 def _is_written_file(file: io.IOBase) -> bool:
@@ -170,7 +217,7 @@ def _state(value: Any) -> list[Any]:
         return [repr(value)]
     if issubclass(kind, (dict, *_COLLECTIONS)):  # a writer that is created on demand is no result
         items = dict.values(value) if issubclass(kind, dict) else value
-        return [len(value) if len(value) > _MAX_ITEMS else sum(not hidden.is_sink(one) for one in items)]
+        return [len(value) if len(value) > _MAX_ITEMS else sum(not is_sink(one) for one in items)]
     if issubclass(kind, (queue.Queue, queue.SimpleQueue)):
         return [value.qsize()]
     if issubclass(kind, (io.StringIO, io.BytesIO)) and not value.closed:

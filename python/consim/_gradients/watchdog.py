@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Protocol
 
 from consim import _engine
-from consim._fingerprint.installed import is_library_file
+from consim._state.installed import is_library_file
 from consim._output import _notes
 from consim._torch import devices, torch_state
 

@@ -27,7 +27,7 @@ from torch import Tensor, nn
 from torch.utils.hooks import RemovableHandle
 
 from consim import _engine
-from consim._fingerprint.source import is_library
+from consim._state.installed import is_library
 from consim._state.reach import unique_name
 from consim._state.snapshot import is_dense, viewed_tensor
 from consim._torch import compat

@@ -27,9 +27,8 @@ import numpy
 import torch
 from torch import Tensor, nn
 
-from consim._fingerprint.installed import is_library_file
-from consim._fingerprint.source import is_library, is_library_module
 from consim._state import reach, round_hooks
+from consim._state.installed import is_library, is_library_file, is_library_module
 from consim._torch import compat
 
 # The packages, modules and functions that just compute, and the exceptions among their parts.

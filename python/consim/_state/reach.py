@@ -23,8 +23,7 @@ import numpy
 import torch
 from torch import Tensor, nn
 
-from consim._fingerprint.installed import is_installed, is_library_file
-from consim._fingerprint.source import is_library
+from consim._state.installed import is_installed, is_library, is_library_file
 from consim._output.state_dicts import LOSS
 from consim._torch import compat
 

@@ -14,7 +14,7 @@ import numpy
 import torch
 from torch import Tensor, nn
 
-from consim._fingerprint.source import is_library_file
+from consim._state.installed import is_library_file
 from consim._output.state_dicts import LOSS
 from consim._state import hook_traces, loan, reach, round_hooks
 from consim._state.archive import Vocabulary

@@ -25,7 +25,6 @@ class Runner(Protocol):
 
     task: Task
     findings: Findings
-    has_identity: bool
     translates: bool
 
 
@@ -54,7 +53,6 @@ def make(
         buffers=buffers,
         aliases=aliases,
         initial_buffers=initial_buffers,
-        fingerprint=0 if runner.has_identity else task.legacy_fingerprint,
         translates=runner.translates,
         metric_names=list(task.metrics),
         train_samples=len(batches.train),

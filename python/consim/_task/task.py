@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import functools
 from typing import Any
 
 import torch
@@ -15,7 +14,6 @@ from consim._data.given_data import Loaders
 from consim._data.samples import Samples
 from consim._loss.objectives import Objective
 from consim._state.replicas import lock_of
-from consim._task import legacy_identity
 from consim._updates.recipe import Recipe
 from consim.context import Params
 
@@ -58,11 +56,6 @@ class Task:
 
     def use_nodes(self, nodes: int) -> int:
         return self.data.use_nodes(nodes)
-
-    @functools.cached_property
-    def legacy_fingerprint(self) -> int:
-        """The hash in the checkpoints of a run without a full identity (identity.py)."""
-        return legacy_identity.fingerprint(self)
 
 
 @dataclasses.dataclass(frozen=True)

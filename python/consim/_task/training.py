@@ -74,7 +74,6 @@ class Runner:
 
     is_built_in = translates = False
     uncounted: tuple[str, ...] = ()  # operators whose work isn't charged
-    has_identity = False
     learning_rate, has_step_time = 0.0, False
     client_state = ClientState()
     skipped: SkippedActivations | None = None  # in a timing-only run (dry_steps.py)

@@ -69,26 +69,23 @@ class Recipe:
         return self._described[rate]
 
     @contextlib.contextmanager
-    def example(self, rate: float, fill: float | None = None) -> Iterator[tuple[Replica, list[Any]]]:
-        """Yields node 0's optimizers for a replica of their own. `fill` replaces the values of its parameters."""
+    def example(self, rate: float) -> Iterator[tuple[Replica, list[Any]]]:
+        """Yields node 0's optimizers for a replica of their own."""
         if is_meta(self.model):
             with skeleton(self.model, self._loss, self.params) as replica:
                 yield replica, self.make(replica, replica.model, rate)
             return
         with torch.inference_mode(False):
             replicas = Replicas(self.model, self._loss, torch.device("cpu"), Findings(), self.params, self.optimizer)
-            with contextlib.closing(replicas), self.example_of(replicas, rate, fill) as found:
+            with contextlib.closing(replicas), self.example_of(replicas, rate) as found:
                 yield found
 
     @contextlib.contextmanager
-    def example_of(
-        self, replicas: Replicas, rate: float, fill: float | None = None
-    ) -> Iterator[tuple[Replica, list[Any]]]:
+    def example_of(self, replicas: Replicas, rate: float) -> Iterator[tuple[Replica, list[Any]]]:
         with torch.inference_mode(False), (replica := replicas.make()).active(), torch_state.seeded(0):
-            row, replica.context._place = replica.parameters.values(), (0, 0, 0)
+            replica.parameters.values()  # binds them to a row
+            replica.context._place = 0, 0, 0
             replica.keeps_row = replica.context._is_trial = True
-            if fill is not None:
-                row.fill_(fill)
             yield replica, self.make(replica, replica.model, rate)
 
     def make(self, replica: Replica, model: nn.Module, rate: float) -> list[Any]:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from types import BuiltinFunctionType, FrameType, FunctionType
 from typing import Any
 
-from consim._fingerprint.installed import is_installed, is_library_file
+from consim._state.installed import is_installed, is_library_file
 
 Globals = list[dict[str, Any]]
 

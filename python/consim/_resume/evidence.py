@@ -1,9 +1,10 @@
-"""Fingerprints that tolerate rounding, since another CPU computes slightly different data and losses."""
+"""Hashes that tolerate rounding, since another CPU computes slightly different data and losses."""
 
 from __future__ import annotations
 
 import dataclasses
 import functools
+import hashlib
 import math
 import sys
 import zlib
@@ -12,11 +13,12 @@ from typing import Any
 
 import numpy
 
-from consim._fingerprint.source import short_hash
-
 _WIDTH = 4096  # elements in a row of a projection
 _CHUNK = 64 * _WIDTH  # elements that are converted at a time
-_MAX_ON_DISK = 1 << 24  # elements that are read of an array in a file
+
+
+def short_hash(texts: Iterable[str]) -> str:
+    return hashlib.sha256("\0".join(texts).encode("utf-8", "surrogatepass")).hexdigest()[:8]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -26,25 +28,18 @@ class Signal:
     digest: str  # or several, separated by "/", of which one has to match
     numbers: tuple[float, ...] = ()
     tolerance: float = 0.0
-    former: Signal | None = None  # what an earlier release would have stored; it matches too
-
-    def distance(self, other: Signal) -> float:
-        is_equal = any(a == b for a, b in zip(self.digest.split("/"), other.digest.split("/")))
-        if not is_equal or len(self.numbers) != len(other.numbers):
-            return math.inf
-        return max((abs(a - b) for a, b in zip(self.numbers, other.numbers)), default=0.0)
 
     def matches(self, other: Signal) -> bool:
-        if self.former and self.former.matches(other):
-            return True
-        return self.distance(other) <= max(self.tolerance, other.tolerance)
+        is_equal = any(a == b for a, b in zip(self.digest.split("/"), other.digest.split("/")))
+        is_close = (abs(a - b) <= max(self.tolerance, other.tolerance) for a, b in zip(self.numbers, other.numbers))
+        return is_equal and len(self.numbers) == len(other.numbers) and all(is_close)
 
     def __str__(self) -> str:
         numbers = [f"{self.tolerance:.1e}", *(f"{one:.7f}" for one in self.numbers)]
         return ",".join([self.digest, *(numbers if self.numbers else [])])
 
 
-NOTHING = Signal("none")  # a search has found nothing; unlike a missing signal, this is compared
+NOTHING = Signal("none")  # an argument is absent; unlike a missing signal, this is compared
 
 
 def to_text(signals: Mapping[str, Signal]) -> str:
@@ -75,7 +70,7 @@ class Sketch:
         self._exact.append(text)
 
     def add(self, array: Any) -> None:
-        """Adds a tensor, a NumPy array or an array in a file."""
+        """Adds a tensor or a NumPy array."""
         torch = sys.modules.get("torch")
         self.add_text(f"{str(array.dtype).removeprefix('torch.')}{tuple(array.shape)}")
         if torch is None or not isinstance(array, torch.Tensor):
@@ -92,9 +87,7 @@ class Sketch:
         checksum, squares, projections = 0, 0.0, numpy.zeros(2)
         for number, chunk in enumerate(chunks):
             if chunk.dtype.kind not in "fc":
-                checksum = zlib.crc32(
-                    repr(chunk.tolist()).encode() if chunk.dtype.hasobject else chunk.tobytes(), checksum
-                )
+                checksum = zlib.crc32(chunk.tobytes(), checksum)
                 continue
             values = chunk.astype(numpy.complex128 if chunk.dtype.kind == "c" else numpy.float64).view(numpy.float64)
             own = float(numpy.einsum("i,i", values, values))  # BLAS would start threads
@@ -144,16 +137,6 @@ def _chunks_of_tensor(tensor: Any) -> Iterator[numpy.ndarray]:
         yield (chunk.float() if chunk.is_floating_point() and chunk.element_size() < 4 else chunk.clone()).numpy()
 
 
-def _chunks_of_array(array: Any) -> Iterator[numpy.ndarray]:
-    is_on_disk = isinstance(array, numpy.memmap) or not isinstance(array, (numpy.ndarray, numpy.generic))
-    size = math.prod(array.shape)
-    if is_on_disk and size > _MAX_ON_DISK:
-        length = len(array)
-        blocks = min(length, 64)
-        rows = max(1, _MAX_ON_DISK // blocks // (size // length))
-        parts = (array[length * i // blocks : length * i // blocks + rows] for i in range(blocks))
-    else:
-        parts = (one for one in [array])
-    for part in parts:
-        flat = numpy.asarray(part).reshape(-1)
-        yield from (flat[begin : begin + _CHUNK] for begin in range(0, len(flat), _CHUNK))
+def _chunks_of_array(array: numpy.ndarray) -> Iterator[numpy.ndarray]:
+    flat = array.reshape(-1)
+    return (flat[begin : begin + _CHUNK] for begin in range(0, len(flat), _CHUNK))

@@ -14,9 +14,11 @@ import os
 import pathlib
 import posixpath
 import site
+import sys
 import sysconfig
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from importlib import metadata
+from typing import Any
 
 _SITE_NAMES = {"site-packages", "dist-packages"}
 _BUNDLED = (sysconfig.get_path("stdlib"), os.path.dirname(os.path.dirname(__file__)))  # Python and consim
@@ -24,14 +26,9 @@ _PREFIXES, _FORMER_PREFIXES = ("<frozen", *(one + os.sep for one in _BUNDLED)), 
 
 
 class _Rules:
-    """Earlier releases decided by the path alone. Their results and checkpoints are read by that former rule.
-
-    Attributes:
-        differ: Whether the two rules have disagreed on anything so far.
-    """
+    """Earlier releases decided by the path alone. Their results and checkpoints are read by that former rule."""
 
     def __init__(self) -> None:
-        self.differ = False
         self._blocks: list[bool] = []
 
     @property
@@ -48,8 +45,6 @@ class _Rules:
             del self._blocks[len(self._blocks) - 1 - self._blocks[::-1].index(former)]
 
     def choose(self, current: bool, former: bool) -> bool:
-        if current != former:
-            self.differ = True
         return former if self.is_former else current
 
 
@@ -66,10 +61,21 @@ def is_library_file(file: str) -> bool:
     return rules.choose(file.startswith(_PREFIXES), file.startswith(_FORMER_PREFIXES)) or is_installed(file)
 
 
-def is_library_namespace(folders: Sequence[str]) -> bool:
-    """Whether none of the folders of a package without __init__.py is the user's."""
-    found = [is_library_file(os.path.join(one, "")) for one in folders]
-    return rules.choose(all(found), found[0])
+def is_library(kind: type) -> bool:
+    """Whether a class comes from Python or from an installed package."""
+    name = kind.__module__ or ""
+    if name in ("__main__", "__mp_main__"):  # in an executor's worker, that module's file is the executor's
+        return False
+    return is_library_module(sys.modules[name]) if name in sys.modules else "." in name
+
+
+def is_library_module(module: Any) -> bool:
+    """A package without __init__.py is a library if none of its folders is the user's."""
+    if file := getattr(module, "__file__", None):
+        return is_library_file(file)
+    if found := [is_library_file(os.path.join(one, "")) for one in getattr(module, "__path__", ())]:
+        return rules.choose(all(found), found[0])
+    return getattr(module, "__spec__", None) is not None or "." in getattr(module, "__name__", "")
 
 
 @functools.cache

@@ -1,1 +1,0 @@
-"""Fingerprints of code and values, by which stored results are recognized."""
