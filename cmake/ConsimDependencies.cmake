@@ -57,8 +57,8 @@ consim_require(nlohmann_json_FOUND "nlohmann/json 3.11 or later" nlohmann-json3-
 find_package(LAPACK QUIET)
 consim_require(LAPACK_FOUND LAPACK "libopenblas0-pthread liblapack-dev")
 if(CONSIM_PYTHON)
-  find_package(Python 3.9 QUIET COMPONENTS Interpreter Development.Module OPTIONAL_COMPONENTS Development.SABIModule)
-  consim_require(Python_FOUND "Python 3.9 or later with its headers" python3-dev)
+  find_package(Python 3.10 QUIET COMPONENTS Interpreter Development.Module OPTIONAL_COMPONENTS Development.SABIModule)
+  consim_require(Python_FOUND "Python 3.10 or later with its headers" python3-dev)
 endif()
 
 find_path(UTF8PROC_INCLUDE_DIR utf8proc.h)

@@ -8,7 +8,7 @@ function(consim_count_compilers result)
   if(NOT CMAKE_CROSSCOMPILING)
     cmake_path(GET CMAKE_CURRENT_FUNCTION_LIST_DIR PARENT_PATH top)
     try_run(status built SOURCES "${top}/cmake/probe/limits.cpp" "${top}/base/cores.cpp" "${top}/base/memory.cpp"
-      CMAKE_FLAGS "-DINCLUDE_DIRECTORIES=${top}" CXX_STANDARD 20 NO_CACHE RUN_OUTPUT_STDOUT_VARIABLE limits)
+      CMAKE_FLAGS "-DINCLUDE_DIRECTORIES=${top}" CXX_STANDARD 23 NO_CACHE RUN_OUTPUT_STDOUT_VARIABLE limits)
   endif()
   if(NOT limits MATCHES "^([0-9]+);([0-9]+)$")
     message(WARNING "The limits of this machine can't be read, so one compiler runs at a time. Set CONSIM_COMPILERS to use more.")

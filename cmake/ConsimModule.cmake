@@ -8,6 +8,7 @@
 # anonymous namespaces of two of them have the same name, give one the property SKIP_UNITY_BUILD_INCLUSION.
 include(GNUInstallDirs)
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # consim has none, and CMake leaves scanned sources out of unity builds
 
 find_program(CONSIM_CCACHE ccache DOC "Compiler cache, used where it is installed")
 if(CONSIM_CCACHE AND NOT DEFINED CMAKE_CXX_COMPILER_LAUNCHER)
@@ -18,7 +19,7 @@ if(CONSIM_CCACHE AND NOT DEFINED CMAKE_CXX_COMPILER_LAUNCHER)
 endif()
 
 function(consim_compile_settings target)
-  target_compile_features(${target} PUBLIC cxx_std_20)
+  target_compile_features(${target} PUBLIC cxx_std_23)
   set_target_properties(${target} PROPERTIES CXX_EXTENSIONS OFF POSITION_INDEPENDENT_CODE ON)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wshadow)
   # Messages of failed checks name their source file without the path of the checkout.
@@ -27,9 +28,8 @@ function(consim_compile_settings target)
     # Keeps GCC from collecting garbage in its memory. A large unit takes 6 % less time and 0.7 GB more.
     target_compile_options(${target} PRIVATE "$<$<CXX_COMPILER_ID:GNU>:SHELL:--param ggc-min-heapsize=4000000>")
   endif()
-  # GCC 14 warns of copies of vector<bool> without a reason.
-  target_compile_options(${target} PRIVATE
-    "$<$<AND:$<CXX_COMPILER_ID:GNU>,$<VERSION_GREATER_EQUAL:$<CXX_COMPILER_VERSION>,14>>:-Wno-array-bounds>")
+  # GCC warns of copies of vector<bool> without a reason.
+  target_compile_options(${target} PRIVATE "$<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds>")
 endfunction()
 
 # consim_listed_parts(NAME LIST FOLDER): NAME_headers are the headers that the header LIST includes from FOLDER, and

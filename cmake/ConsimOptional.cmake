@@ -32,7 +32,7 @@ macro(consim_search_sentencepiece)
   add_library(consim_sentencepiece INTERFACE IMPORTED)
   target_include_directories(consim_sentencepiece INTERFACE ${SENTENCEPIECE_INCLUDE_DIR})
   target_link_libraries(consim_sentencepiece INTERFACE ${SENTENCEPIECE_TRAIN_LIBRARY} ${SENTENCEPIECE_LIBRARY})
-  set(headers sentencepiece_processor.h sentencepiece_trainer.h)
+  set(headers stdint.h sentencepiece_processor.h sentencepiece_trainer.h)  # version 0.1.97 doesn't include the first
   set(libraries consim_sentencepiece)
 endmacro()
 

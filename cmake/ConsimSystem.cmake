@@ -1,9 +1,9 @@
 # Checks the operating system and the compiler, and says how to install what is missing on this system.
 
 # The same list is in docs/install.md. Libraries from conda need conda's compiler, so the advice is always the whole
-# environment. On x86-64 and on Arm, cxx-compiler 1 is a GCC that sets the search paths when the environment is activated.
+# environment. gxx_linux-64 is a GCC that sets the search paths when the environment is activated.
 # The newest Python often lacks wheels of the package's dependencies.
-string(JOIN " " consim_conda_packages cxx-compiler=1 python=3.13 pip git fmt libboost-devel pugixml eigen zlib libarchive hdf5=1
+string(JOIN " " consim_conda_packages gxx_linux-64=16 python=3.13 pip git fmt libboost-devel pugixml eigen zlib libarchive hdf5=1
   tomlplusplus cli11 nlohmann_json liblapack libblas openblas libcholmod coin-or-clp libutf8proc)
 
 # consim_advice(RESULT [APT PACKAGE...] [CONDA PACKAGE...]): sets RESULT to the commands that help on this system. APT
@@ -53,17 +53,17 @@ if(NOT CMAKE_CXX_COMPILER)
     set(consim_wanted "there is no C++ compiler")
   endif()
   if(NOT EXISTS "${consim_compiler}")
-    consim_stop("consim needs g++ 12 or later, but ${consim_wanted}." APT g++)
+    consim_stop("consim needs g++ 16 or later, but ${consim_wanted}.")
   endif()
 endif()
 
 enable_language(CXX)
-if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 12) OR
-   (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16))
+if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16) OR
+   (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 22))
   set(consim_compiler "${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}")
   # Otherwise, the next attempt in this build folder would keep that compiler.
   unset(CMAKE_CXX_COMPILER CACHE)
   file(REMOVE_RECURSE "${CMAKE_PLATFORM_INFO_DIR}")
-  consim_stop("consim needs g++ 12 or later, but ${consim_compiler}. If you have a newer compiler, name it in the variable CXX.")
+  consim_stop("consim needs g++ 16 or later, but ${consim_compiler}. If you have a newer compiler, name it in the variable CXX.")
 endif()
 enable_language(C)

@@ -2,5 +2,5 @@
 if(NOT TARGET consim::algorithms)
   add_library(consim::algorithms INTERFACE IMPORTED)
   target_include_directories(consim::algorithms INTERFACE "${CMAKE_CURRENT_LIST_DIR}/../../../include/consim")
-  target_compile_features(consim::algorithms INTERFACE cxx_std_20)
+  target_compile_features(consim::algorithms INTERFACE cxx_std_23)
 endif()

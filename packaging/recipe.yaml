@@ -18,14 +18,14 @@ build:
 # The libraries that cmake/ConsimDependencies.cmake requires, but LibTorch.
 requirements:
   build:
-    - ${{ compiler("cxx") }}
-    - cmake
+    - gxx_${{ target_platform }} 16.*
+    - cmake >=4.4
     - ninja
   host:
     - python <3.15  # as PyTorch has it
     - pip
-    - scikit-build-core >=0.10
-    - nanobind >=2.4,<3
+    - scikit-build-core >=1.2
+    - nanobind >=3.1,<4
     - cli11
     - coin-or-clp
     - eigen

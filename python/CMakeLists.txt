@@ -1,8 +1,8 @@
 # The Python package: python/consim, with the engine as the extension module consim._engine. It doesn't link LibTorch, so it
 # works with the user's PyTorch.
-find_package(nanobind REQUIRED CONFIG HINTS "${PROJECT_SOURCE_DIR}/build/nanobind/nanobind/cmake")  # from ./dev
+find_package(nanobind 3.1 REQUIRED CONFIG HINTS "${PROJECT_SOURCE_DIR}/build/nanobind/nanobind/cmake")  # from ./dev
 
-# From Python 3.12 on, one binary serves all later versions. That needs Development.SABIModule, from CMake 3.26.
+# From Python 3.12 on, one binary serves all later versions.
 nanobind_add_module(consim_python STABLE_ABI NB_STATIC
   engine/caught_signals.cpp engine/counted_work.cpp engine/cpu_kernels.cpp engine/data.cpp engine/evaluation.cpp
   engine/exports.cpp engine/given.cpp engine/gpus.cpp engine/memory.cpp engine/model_info.cpp engine/module.cpp

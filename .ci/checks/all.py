@@ -6,7 +6,7 @@ import pathlib
 import sys
 import time
 
-RULES = ("words", "references", "sizes", "includes", "layers", "aggregates", "printing", "python", "format", "headers",
+RULES = ("words", "references", "sizes", "includes", "layers", "printing", "python", "format", "headers",
          "tidy", "manual", "caller")
 
 

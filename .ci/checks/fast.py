@@ -8,7 +8,7 @@ import pathlib
 import subprocess
 import sys
 
-RULES = "python words references sizes includes layers aggregates printing caller format manual".split()
+RULES = "python words references sizes includes layers printing caller format manual".split()
 
 
 def main() -> int:

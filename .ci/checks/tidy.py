@@ -1,6 +1,6 @@
 """Runs clang-tidy with .clang-tidy on every source of consim, except those that include LibTorch.
 
-LibTorch 1.13's headers don't compile with clang in C++20; tests are left out because they would take most of the time.
+LibTorch 1.13's headers don't compile with clang in C++23; tests are left out because they would take most of the time.
 Sources are checked in the preset's unity translation units, since parsing their shared headers dominates the time.
 
 HDF5's 64-bit integers are `unsigned long long` in some versions and `unsigned long` in others. The build covers the

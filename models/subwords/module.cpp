@@ -1,4 +1,6 @@
 // The module libconsim_subwords.so, which implements models/subwords.h with SentencePiece.
+#include <cstdint>  // first, since SentencePiece 0.1.97 needs it but doesn't include it
+
 #include <fmt/format.h>
 #include <sentencepiece_processor.h>
 #include <sentencepiece_trainer.h>

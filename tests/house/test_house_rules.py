@@ -13,7 +13,6 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(TOP / ".ci" / "checks"))
 
-import aggregates  # noqa: E402
 import caller  # noqa: E402
 import format as format_rule  # noqa: E402
 import headers  # noqa: E402
@@ -233,39 +232,16 @@ class Layers(Checkout):
         self.assert_finds(layers, "scenarios:0: 41 files")
 
 
-class Aggregates(Checkout):
-    def setUp(self):
-        super().setUp()
-        self.write("base/run.h", "struct Times {\n  int nodes = 1;\n  std::vector<int> each = {7};\n};\n"
-                   "struct Size {\n  std::int64_t bytes = 0;\n};\n"
-                   "struct Run {\n  int seed = 0;\n  Size size = {};\n  Times times = {};\n  int samples = 0;\n};\n")
-
-    def test_a_call_after_a_member_that_the_compiler_would_free_twice_is_found(self):
-        for text in ("Run run{.samples = count(file)};", "return Run{.seed = 1, .samples = 2 * count(file)};",
-                     "use({.times = {.nodes = 2}, .samples = count(file)});",
-                     "Run run{.times = {.nodes = count(file), .each = {7}},  // seven\n  .samples = count(file)};"):
-            with self.subTest(text):
-                self.write("base/run.cpp", f"\n{text}\n")
-                self.assert_finds(aggregates, "base/run.cpp:2: g++ 12 frees times twice if count() throws")
-
-    def test_calls_before_it_and_members_with_a_name_pass(self):
-        self.write("base/run.cpp", "Run a{.seed = count(file)};\nRun b{.times = times, .samples = count(file)};\n"
-                   "Run c{.times = {.nodes = count(file)}, .samples = 3};\n"
-                   "Run d{.times = read(file), .samples = f()};\n"
-                   "Other e{.samples = count(file)};\n")
-        self.write("base/other.h", "struct Other {\n  int samples = 0;\n};\n")
-        self.assert_finds(aggregates)
-
-
 class Compiled(Checkout):
     """Rules that need a build folder: a project of one module."""
 
     def build(self, header, source):
-        self.write("CMakeLists.txt", "cmake_minimum_required(VERSION 3.25)\nproject(small CXX)\n"
+        self.write("CMakeLists.txt", "cmake_minimum_required(VERSION 4.4)\nproject(small CXX)\n"
                    "add_library(small STATIC base/a.cpp)\n"
                    "target_sources(small PUBLIC FILE_SET HEADERS BASE_DIRS . FILES base/a.h)\n"
                    "target_include_directories(small SYSTEM PRIVATE hdf5)\n"
-                   "set_target_properties(small PROPERTIES VERIFY_INTERFACE_HEADER_SETS ON CXX_STANDARD 20)\n")
+                   "set_target_properties(small PROPERTIES VERIFY_INTERFACE_HEADER_SETS ON CXX_STANDARD 23\n"
+                   "  CXX_SCAN_FOR_MODULES OFF)\n")
         self.write("base/a.h", header)
         self.write("base/a.cpp", source)
         if not (self.root / "hdf5").exists():

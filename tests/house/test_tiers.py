@@ -46,7 +46,7 @@ class Tiers(unittest.TestCase):
         (self.folder / "tests").mkdir()
         (self.folder / "tests/second_tier.txt").write_text("# A comment\n\nkept\nrenamed\n")
         (self.folder / "CMakeLists.txt").write_text(
-            "cmake_minimum_required(VERSION 3.25)\nproject(tiers NONE)\n"
+            "cmake_minimum_required(VERSION 4.4)\nproject(tiers NONE)\n"
             f'include("{TESTS.parent}/cmake/ConsimTiers.cmake")\n'
             "add_test(kept true)\nconsim_assign_tier(kept)\nconsim_check_tiers()\n"
         )

@@ -21,7 +21,7 @@ def configure(source, folder, *options, **environment):
 
 
 def project(folder, code):
-    start = f'cmake_minimum_required(VERSION 3.25)\nproject(user CXX)\nset(CMAKE_MODULE_PATH "{TOP}/cmake")\n'
+    start = f'cmake_minimum_required(VERSION 4.4)\nproject(user CXX)\nset(CMAKE_MODULE_PATH "{TOP}/cmake")\n'
     (folder / "CMakeLists.txt").write_text(start + code)
     return folder
 
@@ -33,11 +33,11 @@ def documented_conda_command():
 
 def test_an_old_compiler_is_named_with_its_version_and_not_remembered(tmp_path):
     old = tmp_path / "old-g++"  # CMake reads the version from these macros
-    old.write_text('#!/bin/sh\nexec g++ -U__GNUC__ -D__GNUC__=11 -U__GNUC_MINOR__ -D__GNUC_MINOR__=4 -w "$@"\n')
+    old.write_text('#!/bin/sh\nexec g++ -U__GNUC__ -D__GNUC__=15 -U__GNUC_MINOR__ -D__GNUC_MINOR__=4 -w "$@"\n')
     old.chmod(0o755)
     status, output = configure(TOP, tmp_path, *SMALL, CXX=str(old))
     assert status != 0
-    assert f"needs g++ 12 or later, but {old} is GNU 11.4" in output
+    assert f"needs g++ 16 or later, but {old} is GNU 15.4" in output
     assert documented_conda_command() in output
     assert "apt-get" not in output
     status, output = configure(TOP, tmp_path, *SMALL, CXX="g++")

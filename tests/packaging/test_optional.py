@@ -9,7 +9,7 @@ import unittest
 CMAKE = os.environ["CONSIM_CMAKE"]
 MODULES = pathlib.Path(__file__).resolve().parents[2] / "cmake"
 PROJECT = f"""
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(user LANGUAGES CXX)
 include("{MODULES}/ConsimOptional.cmake")
 consim_find_optional(${{WANTED}})
