@@ -31,7 +31,7 @@ from consim._resume import evidence, identity, replay, reuse, sources
 from consim._torch import torch_state
 
 SCENARIO = {
-    "topology": {"family": "ring", "nodes": 3},
+    "topology": {"family": "ring", "nodes": 4},
     "workload": {"batch_size": 4},
     "run": {"steps": 24, "evaluate_every_steps": 8},
 }
@@ -98,7 +98,7 @@ EDITS = {
     "transform": "NOISE = $\nclass Noisy(Rows):\n def __getitem__(self, i): return X[i] + NOISE * torch.rand(4), Y[i]\n"
     "train = Noisy()",
     "clients": "SHIFT = $\ntrain = lambda k: (X[40 * k + SHIFT :][:40], Y[40 * k + SHIFT :][:40])",
-    "partition": "partition = [range(k, 300, 3 * $) for k in range(3)]",
+    "partition": "partition = [range(k, 300, 4 * $) for k in range(4)]",
     "metric": "K = $\nmetrics = {'top': lambda o, t: o.max() * K}",
     "removed callback": "callbacks = [lambda row: row['step'] >= 16][: 2 - $]",
     "callback's source": "callbacks = [lambda row: row['step'] >= 8 * $]",
