@@ -1,6 +1,7 @@
 """Finds the method that reaches the accuracy soonest on a cluster.
 
-answer = consim.compare(scenario, model=Net, loss=F.cross_entropy, train=train, test=test, output_dir="methods")
+task = dict(model=Net, loss=F.cross_entropy, train=train, test=test)
+answer = consim.compare(scenario, **task, output_dir="methods", resume=True)
 print(answer)
 """
 

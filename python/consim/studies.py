@@ -1,6 +1,7 @@
 """Finds out how much consensus a training needs, and what that costs.
 
-answer = consim.study(scenario, model=Net, loss=F.cross_entropy, train=train, test=test, output_dir="study")
+task = dict(model=Net, loss=F.cross_entropy, train=train, test=test)
+answer = consim.study(scenario, **task, output_dir="study", resume=True)
 print(answer)
 """
 
@@ -114,8 +115,8 @@ def study(
     The recommendation is the fastest acceptable schedule on the scenario's cluster, and its saving is measured against
     DistributedDataParallel (DDP).
 
-    Call it again to resume it, to add seeds, or to judge the same runs by another metric or tolerance. With custom code,
-    that needs `resume=True` or the same `version`, as for `consim.sweep`.
+    Call it again to resume it, to add seeds, or to judge the same runs by another metric or tolerance. With custom
+    code, that needs `resume=True` or the same `version`, as for `consim.sweep`.
 
     Args:
         scenario: A scenario with a gossip algorithm, as for `consim.run`.

@@ -144,9 +144,7 @@ class Execution:
             raise
         finally:
             self._release()
-            for future in self.running.values():
-                with contextlib.suppress(Exception):  # the task won't start anyway
-                    future.cancel()
+            _cancel(list(self.running.values()))
 
     def run(self) -> Iterator[Note]:
         """Yields the notes of the runs as they end, and then those of the results that were reused."""
@@ -238,15 +236,8 @@ class Execution:
         return [*notes, *outcome.report.notes, *self._notes_on_cores(outcome.usage)]
 
     def _check_executor(self, i: int, error: Exception) -> None:
-        """Raises InputError if an exception of the executor means that none of its tasks can start."""
-        if self.parcel is not None and self.parcel.rejection is not None:
-            raise _engine.InputError(str(self.parcel.rejection)) from None
         has_started = self.has_outcomes or any(os.path.exists(self.all[k]["output"]) for k in [i, *self.running])
-        imports_script = pools.start_method(self.executor) in ("spawn", "forkserver")
-        if isinstance(error, concurrent.futures.BrokenExecutor) and imports_script and not has_started:
-            raise _engine.InputError(
-                f"executor: a worker has ended before any run began, and may have printed why; {pools.GUARD}"
-            ) from error
+        _check_executor(self.executor, self.parcel, error, has_started)
 
     def _notes_on_cores(self, usage: pools.Usage | None) -> list[str]:
         if usage is None:
@@ -266,17 +257,22 @@ def repeat(
         return [one.execute(with_code(work, codes.get(arm)), runs.execute) for arm, one in replays]
     marker, cores = markers.Marker(folder), pools.cores_per_run(executor, len(replays))
     run = {"cores": cores, "can_use_gpu": True, "is_script": False, "has_threaded_kernels": True}
+    futures: list[Any] = []
     with contextlib.closing(_parcel(work, codes, {arm for arm, _ in replays}, executor, marker)) as packed:
         try:
             _begin_tasks(packed, executor, marker)
-            tasks = [{**run, "arm": arm, "replay": one} for arm, one in replays]
-            futures = [executor.submit(_make, one, [], packed, str(marker.path)) for one in tasks]
-            while not all(one.done() for one in futures):
+            for arm, one in replays:
+                futures.append(executor.submit(_make, {**run, "arm": arm, "replay": one}, [], packed, str(marker.path)))
+            while not all(future.done() for future in futures):
                 signals.raise_held()
                 time.sleep(POLLING_INTERVAL)
+            outcomes = [future.result() for future in futures]
+        except Exception as error:
+            _check_executor(executor, packed, error, has_started=False)
+            raise
         finally:
             marker.remove()
-    outcomes = [one.result() for one in futures]
+            _cancel([future for future in futures if not future.done()])
     for (_, one), outcome in zip(replays, outcomes):
         if outcome.status != Status.COMPLETE:
             raise _engine.InputError(outcome.rejection) if outcome.rejection else one.failure(outcome.reason)
@@ -289,13 +285,31 @@ def _parcel(
     """Returns the parcel for the tasks of these arms."""
     work = dataclasses.replace(work, device=sweep_devices.for_executor(work.device))
     needed = {name: dict(codes[name]) for name in sorted(codes.keys() & arms)}
-    return parcel.Parcel({**vars(work), **({"arms": needed} if needed else {})}, executor, f"{marker.path}{parcel.SUFFIX}")
+    contents = {**vars(work), **({"arms": needed} if needed else {})}
+    return parcel.Parcel(contents, executor, f"{marker.path}{parcel.SUFFIX}")
 
 
 def _begin_tasks(packed: parcel.Parcel, executor: Any, marker: markers.Marker) -> None:
     if pools.is_process_pool(executor):  # it would pickle later, in another thread
         packed.pack()
     marker.create()
+
+
+def _cancel(futures: Sequence[Any]) -> None:
+    for future in futures:
+        with contextlib.suppress(Exception):  # the task won't start anyway
+            future.cancel()
+
+
+def _check_executor(executor: Any, packed: parcel.Parcel | None, error: Exception, has_started: bool) -> None:
+    """Raises InputError if an exception of the executor means that none of its tasks can start."""
+    if packed is not None and packed.rejection is not None:
+        raise _engine.InputError(str(packed.rejection)) from None
+    imports_script = pools.start_method(executor) in ("spawn", "forkserver")
+    if isinstance(error, concurrent.futures.BrokenExecutor) and imports_script and not has_started:
+        raise _engine.InputError(
+            f"executor: a worker has ended before any run began, and may have printed why; {pools.GUARD}"
+        ) from error
 
 
 def _cause(run: dict[str, Any]) -> str:

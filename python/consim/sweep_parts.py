@@ -71,7 +71,8 @@ class Parts:
         """Returns the decisions on the points that the engine has labeled since the last call, by output."""
         claims, self._claims = self._claims, {}
         outputs = [one.output for one in claims.values()]
-        pilots = {key: one for folder in {one.parent for one in outputs} for key, one in stored.pilots_in(folder).items()}
+        folders = {one.parent for one in outputs}
+        pilots = {output: some for folder in folders for output, some in stored.pilots_in(folder).items()}
         files = {one: [one, *pilots.get(one, [])] for one in outputs}
         nearby = [path for pattern in ("*.h5", "trials/*.h5") for path in sorted(self._folder.glob(pattern))]
         keys = [self._arguments.get(name) for name in ("scenario", "axes", "set", "arms")]

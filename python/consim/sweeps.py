@@ -213,7 +213,7 @@ def sweep(
         >>> done = consim.sweep("quadratic-ring", axes={"seed": [1, 2]}, tune=tune, output_dir="results")
         >>> best = done.tuned[""]["optimizer.learning_rate"]
         >>> arms = {"ddp": {"algorithm": {"kind": "allreduce"}}, "mine": {"rule": consim.Rule}}
-        >>> list(consim.sweep("quadratic-ring", arms=arms, output_dir="methods").results)
+        >>> list(consim.sweep("quadratic-ring", arms=arms, output_dir="methods", resume=True).results)
         ['ddp', 'mine']
     """
     arguments = with_decisions(locals())
@@ -316,7 +316,9 @@ def execute(
     changes = _changes(arguments["set"] or {}, work.model)
     if work.program is not None:
         if not callable(work.program) or work.model is not None:
-            raise _engine.InputError("program: expected a function, and no model= with it; for a script, set script.path")
+            raise _engine.InputError(
+                "program: expected a function, and no model= with it; for a script, set script.path"
+            )
         changes["script.function"] = identity.name_of_program(work.program, work.version)
 
     def warn(notes: Iterable[Note]) -> None:

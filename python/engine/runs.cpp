@@ -32,6 +32,7 @@
 #include "run/execute.h"
 #include "run/forecast.h"
 #include "run/inputs/scenario_source.h"
+#include "run/inputs/stored_run.h"
 #include "run/notes/note_sink.h"
 #include "run/script.h"
 #include "run/with_pilots.h"
@@ -260,6 +261,10 @@ void bind_scenario_keys(nb::module_& module) {
       },
       "scenario"_a, "file"_a, "set"_a, "has_rule"_a = false);
   module.def("labels_in", &labels_in, "scenario"_a);
+  module.def(
+      "lost_inputs",
+      [](const std::string& result) { return run::lost_inputs(results::read_description(result)); },
+      "result"_a);
   module.def("toml", &text_of, "scenario"_a);
   module.def("is_result_file", &run::is_result_file, "file"_a);
   module.def(

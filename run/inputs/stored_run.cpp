@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <ranges>
 #include <vector>
 
 #include "base/errors.h"
@@ -110,6 +111,13 @@ bool has_moved_files(const results::ResultFile& file) {
   return std::ranges::any_of(paths_in(stored.scenario()), [&](const std::string& path) {
     return present_path(stored, path) != path;
   });
+}
+
+std::vector<std::string> lost_inputs(const results::ResultFile& file) {
+  const StoredRun stored(file);
+  const auto is_lost = [&](const auto& path) { return !is_present(present_path(stored, path)); };
+  return stored.fingerprints() | std::views::keys | std::views::filter(is_lost) |
+         std::ranges::to<std::vector>();
 }
 
 std::string runnable_text(const results::ResultFile& file) {

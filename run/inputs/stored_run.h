@@ -62,7 +62,9 @@ void add_place(record::CheckpointTexts& texts, const scenarios::Scenario& scenar
 
 /// Returns whether a file of the result's scenario no longer exists, but has moved with the result.
 bool has_moved_files(const results::ResultFile& file);
-/// Returns the text of a result's scenario, to run it again: with the new paths of such files,
+/// Returns the input files of a result that neither exist any more nor have moved with it.
+std::vector<std::string> lost_inputs(const results::ResultFile& file);
+/// Returns the text of a result's scenario, to run it again: with the new paths of moved files,
 /// today's names of keys and values, and the defaults of the version that stored it.
 std::string runnable_text(const results::ResultFile& file);
 

@@ -17,7 +17,7 @@ CHANGES = "### Added\n\n- A ring of rings.\n"
 PACKAGE = """#!/bin/sh
 [ "$*" = package ] || exit 9
 mkdir -p dist
-for name in consim-99.1.0-cp39-abi3-linux.whl consim_99.1.0_amd64.deb consim-99.0.0-cp39-abi3-linux.whl; do
+for name in consim-99.1.0-cp312-abi3-linux.whl consim_99.1.0_amd64.deb consim-99.0.0-cp312-abi3-linux.whl; do
   echo "$name" >"dist/$name"
 done
 """
@@ -106,7 +106,7 @@ class Release(unittest.TestCase):
     def test_notes_and_checksums_are_those_of_the_version(self):
         self.assertEqual(self.release("99.1.0").returncode, 0)
         self.assertEqual((self.tree / "dist" / "NOTES.md").read_text(), CHANGES)
-        names = ["consim-99.1.0-cp39-abi3-linux.whl", "consim_99.1.0_amd64.deb"]
+        names = ["consim-99.1.0-cp312-abi3-linux.whl", "consim_99.1.0_amd64.deb"]
         sums = [f"{hashlib.sha256((name + chr(10)).encode()).hexdigest()}  {name}" for name in names]
         self.assertCountEqual((self.tree / "dist" / "SHA256SUMS").read_text().splitlines(), sums)
 

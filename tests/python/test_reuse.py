@@ -291,6 +291,51 @@ def test_a_new_parameter_that_is_read_is_refused(consent):
         sweep(text, params={"mu": 0.1}, **consent)
 
 
+def test_a_run_that_trains_again_gets_its_new_parameter():
+    text = PENALTY % "context.params['a'] + context.params.get('mu', 0)"
+    sweep(text, params={"a": 0.1})
+    new = {"a": 0.2, "mu": 0.1}
+    fresh = outcome(sweep(text, folder="fresh", params=new))
+    assert outcome(sweep(text, params=new, resume=True, overwrite=True)) == fresh
+
+
+def test_a_repaired_helper_is_no_excuse_for_a_diverged_run():
+    text = "MU = [float('nan'), 0.1][$ - 1]" + PENALTY % "MU if context.step > 2 and model.training else 0"
+    consim.sweep(SCENARIO, axes={"seed": [1]}, output_dir="out", **program(text, 1))
+    pytest.raises(consim.InputError, sweep, text, 2, resume=True).match("repeating seed=1.h5")
+
+
+def test_a_run_whose_input_file_has_moved_is_reused_with_a_note():
+    pathlib.Path("graph.edges").write_text("0 1\n1 2\n2 3\n")
+    sweep(set={"topology": {"family": "file", "path": "graph.edges"}})
+    os.renames("graph.edges", "graphs/graph.edges")
+    with rewriting(), warned() as notes:
+        sweep(set={"topology": {"family": "file", "path": "graphs/graph.edges"}}, resume=True)
+    assert sum("without repeating their steps" in one for one in notes) == 1
+
+
+def test_a_launched_function_counts_by_its_source_or_its_version():
+    def labels(function, version=None):
+        return identity.Labels(identity.name_of_program(function, version))
+
+    def main():
+        return 1
+
+    first = main
+
+    def main():
+        return 2
+
+    others = labels(main), labels(first), labels(main, "v1")
+    assert [labels(main).differences(one) for one in others] == [[], ["source.program"], ["source.program"]]
+
+
+def test_further_seeds_of_a_version_join_their_arms():
+    arms = {"plain": {}, "own": {"loss": lambda outputs, targets: nn.functional.cross_entropy(2 * outputs, targets)}}
+    sweep(arms=arms, version="v1")
+    assert len(sweep(arms=arms, seeds=(1, 2), version="v1").table("test_loss", over_seeds=True)) == 2
+
+
 def test_further_seeds_join_the_same_table():
     sweep()
     sweep(overwrite=True)
@@ -362,6 +407,8 @@ def test_pilots_are_checked_and_replaced_with_their_run(is_sweep):
     first = call(1)
     with rewriting():
         assert call(1, resume=True) == first
+        if is_sweep:
+            assert call(1, resume=True, params={"unread": 1}) == first
     assert call(2, overwrite=True) == call(2, "fresh") != first
     (own,) = (one for one in pathlib.Path("out").glob("*.h5") if "pilot" not in one.name)
     own.unlink()

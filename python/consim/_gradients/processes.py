@@ -66,7 +66,7 @@ def _close_ends() -> None:
 def _start(target: Callable[..., None], *arguments: Any) -> tuple[BaseProcess, Connection]:
     """Runs `target(connection, *arguments)` in a fork. Returns the process and the other end of the connection.
 
-    A fork deadlocks at once if it copies a lock that another thread holds, as early releases of Python 3.9 to 3.11 do
+    A fork deadlocks at once if it copies a lock that another thread holds, as early releases of Python 3.10 and 3.11 do
     with their list of threads (CPython's gh-112275). So a fork that doesn't report in time is replaced."""
     for timeout in _START_TIMEOUTS:
         # No optimizer or rule may be running, since the child would inherit the locks of PyTorch that it holds.

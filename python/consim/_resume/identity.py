@@ -9,7 +9,7 @@ any key. It ignores the identities, which are lists of signals (evidence.py) who
     version                   whether the caller has chosen the names' last word, which is otherwise a hash
     call, machine             the call of a sweep that has planned the run, and what has computed it
 
-A signal that one side lacks is no difference. So of the identities up to release 0.2.0, only the shapes are compared."""
+A signal that one side lacks is no difference. So up to release 0.2.0, only the shapes are compared."""
 
 from __future__ import annotations
 
@@ -90,8 +90,9 @@ class Labels(NamedTuple):
         """Returns the keys of the signals that differ, up to a colon."""
         ours, theirs = self.signals, other.signals
         found = [key.partition(":")[0] for key in ours if key in theirs and not ours[key].matches(theirs[key])]
-        programs = {word for one in (self, other) for word in one.versions if word.startswith(_BY_SOURCE)}
-        return [key for key in _SUBJECTS if key in found] + ["source.program"] * (len(programs) > 1)
+        if self.versions != other.versions and any(word.startswith(_BY_SOURCE) for word in self.versions):
+            found += [] if re.fullmatch("[0-9a-f]{8}", other.versions[0]) else ["source.program"]  # a hash of 0.2.0
+        return [key for key in _SUBJECTS if key in found]
 
 
 _parsed = functools.lru_cache(maxsize=1024)(evidence.from_text)

@@ -1,4 +1,4 @@
-"""Hashes the arrays of a task: its weights and its data. Most of the data is beyond the steps that replay.py repeats."""
+"""Hashes the weights and the data of a task. Most of the data is beyond the steps that replay.py repeats."""
 
 from __future__ import annotations
 

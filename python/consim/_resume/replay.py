@@ -54,7 +54,9 @@ class Replay:
 
         The caller's callbacks aren't called, since they may write files."""
         with self._scenario() as what, _notes.opened(warns=False) as notes:
-            work = work.for_scenario(what)
+            # The scenario gets no new params, since its pilots and references lack them.
+            keys = {f"params.{name}": one for name, one in self.params.items()}
+            work = work.for_scenario({**what, "set": {**what["set"], **keys}})
             rows = _Comparison(self, machine_of(work))
             with contextlib.suppress(_Enough):
                 summary = execute(dataclasses.replace(work, callbacks=[rows]), what, notes=notes, marker=marker)
@@ -79,7 +81,8 @@ class Replay:
         with tempfile.TemporaryDirectory(prefix="consim-") as folder:
             for pilot in stored.pilots_of(self.result):
                 pathlib.Path(folder, pilot.name).symlink_to(pilot)
-            keys = {"output": {"models": "none"}, **{f"params.{name}": one for name, one in self.params.items()}}
+            secrets = {f"params.{name}": one for name, one in self.params.items() if name not in self.new_params}
+            keys = {"output": {"models": "none"}, **secrets}
             yield {"scenario": text, "file": file, "set": keys, "output": str(pathlib.Path(folder, self.result.name))}
 
 
@@ -102,7 +105,8 @@ class _Comparison(Callback):
         self.difference, self.reached = "", 0
         steps, evaluations = result.steps, result.evaluations
         wanted = replay.steps if self._is_exact or not replay.compares else _ROUNDED_STEPS
-        self.last = int(max(steps.step[steps.step <= wanted], default=min(steps.step, default=0)))
+        first = min(steps.step, default=0) if self._is_exact else 0  # for a run that records few steps
+        self.last = int(max(steps.step[steps.step <= wanted], default=first))
         steps = steps[steps.columns.intersection(list(_engine.columns["steps"]))]  # the user may log times
         self._steps, self._evaluations = (
             {row["step"]: row for row in one[one.step <= self.last].to_dict("records") if replay.compares}
@@ -123,13 +127,17 @@ class _Comparison(Callback):
     def _compare(self, row: Row, rows: Mapping[float, Row], place: str) -> None:
         old = rows.get(row["step"], {})
         for name in dict.fromkeys([*_ROUNDED_COLUMNS, *(row if self._is_exact else ())]):
-            now, before = row.get(name, math.nan), old.get(name, math.nan)
-            is_close = math.isclose(now, before, rel_tol=_TOLERANCE, abs_tol=1e-6)
-            if not (now == before or math.isnan(now) or math.isnan(before) or (is_close and not self._is_exact)):
-                digits = 9 if is_close else 4
-                self.difference = f"gives {name} {now:.{digits}g} instead of {before:.{digits}g} {place} step {row['step']}"
+            if name in row and name in old and not self._agree(name, now := row[name], before := old[name]):
+                digits = 9 if math.isclose(now, before, rel_tol=_TOLERANCE) else 4
+                values = f"{now:.{digits}g} instead of {before:.{digits}g}"
+                self.difference = f"gives {name} {values} {place} step {row['step']}"
                 self.difference += "" if self._is_exact else " (another machine may draw other random numbers)"
                 raise _Enough
+
+    def _agree(self, name: str, now: float, before: float) -> bool:
+        if math.isnan(now) or math.isnan(before):  # a run that has stopped early lacks some scores of its end
+            return name not in _ROUNDED_COLUMNS or math.isnan(now) == math.isnan(before)
+        return now == before or (not self._is_exact and math.isclose(now, before, rel_tol=_TOLERANCE, abs_tol=1e-6))
 
 
 def machine_of(work: Any) -> Signal:

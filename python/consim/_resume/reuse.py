@@ -31,6 +31,7 @@ SECONDS, SHARE = 1.0, 0.01
 IDLE_VERSION = "version has no effect, since neither model= nor rule= is given"
 
 _NO_CONSENT = "no consent"
+_HISTORY = ("version", "call", "machine", "installed")  # the signals that say how a run was made
 _SECRET = "<secret>"  # as in scenarios/schema/secrets.h
 
 
@@ -55,7 +56,7 @@ class Claim(NamedTuple):
 
 
 class Decision(NamedTuple):
-    """The labels for a run's scenario, and the params that it omits since its stored run lacks and doesn't read them."""
+    """The labels for a run's scenario, and the params that it omits, which its stored run lacks and doesn't read."""
 
     labels: Labels
     omitted: list[str]
@@ -71,6 +72,12 @@ class _Found:
     claim: Claim
     run: stored.Run
     objection: str = ""
+    omitted: frozenset[str] = frozenset()  # the new params, once it is known that the run doesn't read them
+
+    @property
+    def is_finished(self) -> bool:
+        """Whether it is the claim's own result, and has ended."""
+        return self.run.has_ended and self.run.path == self.claim.output
 
     @property
     def origin(self) -> tuple[str, Any]:
@@ -135,10 +142,10 @@ class Reuse:
         return [self._decided[one.output] for one in claims]
 
     def _objection(self, found: _Found, others: Sequence[Labels]) -> str:
-        """Compares the identities. Callbacks have shaped a result only if they could stop it."""
+        """Compares the identities. Callbacks haven't stopped an unfinished run, and pilots have none."""
         labels = found.run.labels
         differences = found.claim.labels.differences(labels)
-        differences = [key for key in differences if found.run.has_ended or key not in identity.OF_CALLBACKS]
+        differences = [key for key in differences if found.is_finished or key not in identity.OF_CALLBACKS]
         if not any(labels):
             return ""
         if self._version is None:
@@ -154,13 +161,8 @@ class Reuse:
         return ""
 
     def _replay(self, found: Sequence[_Found], repeat: Repeat) -> None:
-        """Repeats the first run of each origin and kind, and also the last if it has other params."""
-        groups: dict[tuple[Any, ...], list[_Found]] = {}
-        for one in found:
-            is_alike = {**one.run.params, **one.lacking_params} == one.claim.params  # or else the engine refuses it
-            has_steps = one.claim.labels.signals and one.run.attributes["steps_done"]  # a program's can't be repeated
-            if is_alike and has_steps and (self._compares(one) or one.new_params):
-                groups.setdefault((one.origin, one.claim.kind, one.new_params), []).append(one)
+        """Repeats the first run of each group, and also the last if it has other params."""
+        groups = self._groups(found)
         due = [some for key, some in groups.items() if key not in self._repeated and key[0] not in self._changed]
         self._repeated.update(groups)
         chosen = [one for some in due for one in [some[0], some[-1]][: 1 + (some[0].run.params != some[-1].run.params)]]
@@ -171,6 +173,25 @@ class Reuse:
                 self._changed.setdefault(one.origin, f"other code or data: repeating {one.run.path.name} {difference}")
         for one in found:
             one.objection = self._changed.get(one.origin, "")
+        checked = [one for some in groups.values() for one in some if one.is_finished]
+        for one in [*checked, *(one for one in found if not any(one.claim.labels))]:
+            one.omitted = one.new_params
+        for name in sorted({name for one in checked if not one.objection for name in one.omitted}):
+            self.notes.append(f"params.{name} has no effect on stored runs whose repeated steps don't read it")
+
+    def _groups(self, found: Sequence[_Found]) -> dict[tuple[Any, ...], list[_Found]]:
+        """Groups the runs that can be repeated by their origin, their kind and their new params."""
+        groups: dict[tuple[Any, ...], list[_Found]] = {}
+        for one in found:
+            is_alike = {**one.run.params, **one.lacking_params} == one.claim.params  # or else the engine refuses it
+            has_steps = one.claim.labels.signals and one.run.attributes["steps_done"]  # a program has no signals
+            if is_alike and has_steps and (self._compares(one) or one.new_params):
+                groups.setdefault((one.origin, one.claim.kind, one.new_params), []).append(one)
+        for key, (first, *_) in list(groups.items()):
+            if lost := _engine.lost_inputs(str(first.run.path)):
+                self.notes.append(f"stored runs are reused without repeating their steps, since {lost[0]} is gone")
+                del groups[key]
+        return groups
 
     def _compares(self, found: _Found) -> bool:
         """Another numerics version may compute other results from the same code."""
@@ -187,7 +208,7 @@ class Reuse:
         refused = {one.claim.output for one in found if one.objection}
         for one in reversed(found):  # a run's own result counts before its pilots
             if one.claim.output not in refused:
-                self._decided[one.claim.output] = Decision(self._kept(one), sorted(one.new_params))
+                self._decided[one.claim.output] = Decision(self._kept(one), sorted(one.omitted))
             elif one.run.path != one.claim.output:
                 remove(one.run.path)
         taken = {one.run.labels.names for one in found if one.claim.output in refused}
@@ -196,17 +217,15 @@ class Reuse:
         named: dict[Labels, Labels] = {}
         for claim in (one for one in claims if one.output not in self._decided):
             if claim.labels not in named:
-                labels = _named(claim.labels, known, taken)
+                labels = _named(claim.labels, known, taken, self._version is not None)
                 named[claim.labels] = labels.with_signals({**labels.signals, **self._call})
             self._decided[claim.output] = Decision(named[claim.labels], [])
 
     def _kept(self, found: _Found) -> Labels:
-        """A run that has yet to end gets today's identity, since its callbacks may be others."""
+        """Returns the stored names with today's evidence, which counts if the engine resumes or repeats the run."""
         labels = found.run.labels
-        if found.run.has_ended and found.run.path == found.claim.output:
-            return labels
-        call = {key: one for key, one in labels.signals.items() if key == "call"}
-        return labels.with_signals({**found.claim.labels.signals, **self._call, **call})
+        history = {key: one for key, one in labels.signals.items() if key in _HISTORY}
+        return labels.with_signals({**found.claim.labels.signals, **self._call, **history})
 
     def _message(self, refused: Sequence[_Found]) -> str:
         first = refused[0]
@@ -228,18 +247,22 @@ class Reuse:
         if self._is_sweep:
             both = "resume=True with overwrite=True" if self._version is None else "overwrite=True"
             advice = f"{both} repeats only the runs that have changed, or choose another output_dir"
-        if all(one.objection != identity.subjects(["parameters"]) for one in refused):
+        if not any(one.new_params or "parameters" in one.claim.labels.differences(one.run.labels) for one in refused):
             advice += f'; if the experiment is the same, pass version="{first.run.labels.versions[0]}"'
         return "\n".join(lines) + ("; " if len(lines) == 1 else "\n") + advice
 
 
-def _named(own: Labels, known: Sequence[Labels], taken: set[tuple[str, str]]) -> Labels:
-    """Adopts the names of known runs with the same code and data. Appends "#2" and so on to avoid all others."""
+def _named(own: Labels, known: Sequence[Labels], taken: set[tuple[str, str]], has_version: bool) -> Labels:
+    """Adopts the names of known runs with the same code and data. Appends "#2" and so on to avoid all others.
+
+    A version stands for any code, so with one, the known runs are only those that it has accepted."""
     adopted, unfit = [], set()
     for part, name in enumerate(own.names):
         alike = [one for one in known if name and one.names[part].rpartition(" ")[0] == name.rpartition(" ")[0]]
-        unfit |= {one.names[part] for one in alike if identity.NAMING[part] & {*own.differences(one)}}
-        adopted.append(next((one.names[part] for one in alike if one.names[part] not in unfit), name))
+        fit = [one.names[part] for one in alike if identity.NAMING[part].isdisjoint(own.differences(one))]
+        fit += [one.names[part] for one in alike if has_version]
+        unfit |= {one.names[part] for one in alike} - set(fit)
+        adopted.append([*fit, name][0])
     numbered = ([name and f"{name}#{number}" for name in own.names] for number in itertools.count(2))
     choices = (one for one in itertools.chain([adopted], numbered) if unfit.isdisjoint(one))
     model, rule = next(one for one in choices if tuple(one) not in taken)

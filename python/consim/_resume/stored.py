@@ -69,7 +69,8 @@ def continued_by(options: _engine.RunOptions) -> list[pathlib.Path]:
 
 def with_their_rule(paths: Iterable[pathlib.Path]) -> contextlib.AbstractContextManager[None]:
     """Selects the rule for installed code that wrote these results, since it decides how a model's state is stored."""
-    is_former = any(any(one.labels) and _BY_METADATA not in one.labels.signals for one in filter(None, map(read, paths)))
+    runs = filter(None, map(read, paths))
+    is_former = any(any(one.labels) and _BY_METADATA not in one.labels.signals for one in runs)
     return installed.rules.using(former=True) if is_former else contextlib.nullcontext()
 
 
