@@ -32,8 +32,6 @@ EXPECTED = [
     ("python_evaluations", "this PyTorch has no TorchScript"),
     ("python_shard_*", "this PyTorch has no TorchScript"),
     ("python_two_builds", "this PyTorch has no TorchScript"),
-    # Debian 13 has Python 3.13.
-    ("python_*", "that release fingerprinted the bytecode of Python 3.11"),
     # These run when the same file tests the native build.
     ("pip_*", "tests the native build"),
 ]

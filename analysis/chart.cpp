@@ -277,7 +277,7 @@ class Drawing {
 
   bool has_curve(const std::string& label) const {
     return std::ranges::any_of(chart_.curves, [&](const std::vector<Curve>& panel) {
-      return std::ranges::find(panel, label, &Curve::label) != panel.end();
+      return std::ranges::contains(panel, label, &Curve::label);
     });
   }
   bool has_legend() const { return chart_.labels.size() > 1 || !chart_.labels.front().empty(); }

@@ -195,7 +195,7 @@ namespace {
 std::vector<std::string> labels(std::span<const TableEntry> entries, std::string TableEntry::* of) {
   std::vector<std::string> found;
   for (const TableEntry& entry : entries)
-    if (std::ranges::find(found, entry.*of) == found.end()) found.push_back(entry.*of);
+    if (!std::ranges::contains(found, entry.*of)) found.push_back(entry.*of);
   std::ranges::stable_sort(found, {}, magnitude_of);
   return found;
 }

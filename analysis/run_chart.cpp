@@ -90,7 +90,7 @@ Axis axis_of(const Quantity& quantity, bool logarithmic) {
 Axis axis_of(const KeyAxis& key, const std::vector<ChartRun>& runs) {
   Axis axis{.label = key.label.empty() ? key.key : key.label};
   for (const ChartRun& run : runs)
-    if (std::ranges::find(axis.names, run.key) == axis.names.end()) axis.names.push_back(run.key);
+    if (!std::ranges::contains(axis.names, run.key)) axis.names.push_back(run.key);
   const auto is_number = [](const auto& name) {
     return base::parse_number<double>(name).has_value();
   };
@@ -178,8 +178,7 @@ class Builder {
                   : std::holds_alternative<KeyAxis>(request_.against) ? by_key(seeds, value)
                                                                       : scattered(seeds, value);
     curve.label = seeds.front()->label;
-    if (is_cut_ && std::ranges::find(left_out, curve.label) == left_out.end())
-      left_out.push_back(curve.label);
+    if (is_cut_ && !std::ranges::contains(left_out, curve.label)) left_out.push_back(curve.label);
     if (curve.low == curve.high) curve.low = curve.high = {};
     return curve;
   }
@@ -272,10 +271,8 @@ RunChart chart_of(const std::vector<ChartRun>& runs, const ChartRequest& request
   Builder builder(request, chart.x);
   chart.lines = !std::holds_alternative<Quantity>(request.against) && chart.x.names.empty();
   for (const ChartRun& run : runs) {
-    if (std::ranges::find(chart.columns, run.column) == chart.columns.end())
-      chart.columns.push_back(run.column);
-    if (std::ranges::find(chart.labels, run.label) == chart.labels.end())
-      chart.labels.push_back(run.label);
+    if (!std::ranges::contains(chart.columns, run.column)) chart.columns.push_back(run.column);
+    if (!std::ranges::contains(chart.labels, run.label)) chart.labels.push_back(run.label);
   }
   const std::vector<std::string> labels = titles_of(request.values);
   for (const Quantity& value : request.values) {

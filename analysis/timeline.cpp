@@ -229,7 +229,7 @@ void write_step(Svg& svg, std::int64_t step, Point from, Point to) {
 
 bool has(const Timeline& timeline, ActivityKind doing) {
   return std::ranges::any_of(timeline.nodes, [&](const std::vector<Activity>& activities) {
-    return std::ranges::find(activities, doing, &Activity::doing) != activities.end();
+    return std::ranges::contains(activities, doing, &Activity::doing);
   });
 }
 

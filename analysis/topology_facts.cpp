@@ -24,7 +24,7 @@ std::vector<std::string> fact_names(const ResultFiles& files) {
   for (const results::ResultFile* file : files)
     for (const results::Attribute& attribute : file->topology.attributes)
       if (const std::string name = std::string(kTopologyPrefix) + attribute.name;
-          std::ranges::find(names, name) == names.end())
+          !std::ranges::contains(names, name))
         names.push_back(name);
   return names;
 }

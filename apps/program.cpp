@@ -60,7 +60,7 @@ int dispatch(const std::vector<Command>& commands) {
 
 void require_one_of(const std::vector<std::string>& names, const std::string& word,
                     const char* problem) {
-  if (std::ranges::find(names, word) != names.end()) return;
+  if (std::ranges::contains(names, word)) return;
   throw base::InputError({.key = word,
                           .what = problem,
                           .allowed = fmt::format("expected {}", base::joined(names, ", ")),
@@ -80,7 +80,7 @@ std::vector<std::string> option_names(const CLI::App& app) {
 // Suggests a subcommand for a bare file argument: run for a scenario, info for a result, else "".
 std::string command_for(const std::string& file) {
   const std::vector<std::string> examples = scenarios::example_names();
-  if (file.ends_with(".toml") || std::ranges::find(examples, file) != examples.end()) return "run";
+  if (file.ends_with(".toml") || std::ranges::contains(examples, file)) return "run";
   return file.ends_with(".h5") ? "info" : "";
 }
 
@@ -106,8 +106,8 @@ void require_known_options(const CLI::App& program, std::span<char*> words) {
     if (!option.starts_with("--") || option.size() == 2) continue;
     const std::vector<std::string> names = option_names(*commands[0]);
     const std::string key = scenarios::intended_key(option.substr(2));
-    if (std::ranges::find(names, option) == names.end() && !key.empty() &&
-        std::ranges::find(names, "--set") != names.end())
+    if (!std::ranges::contains(names, option) && !key.empty() &&
+        std::ranges::contains(names, "--set"))
       throw base::InputError({.key = option,
                               .what = "no such option",
                               .allowed = "use --set to change a key of the scenario",

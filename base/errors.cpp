@@ -90,8 +90,8 @@ std::string nearest(std::string_view word, std::span<const std::string> candidat
   for (const std::string& candidate : candidates)
     if (best.empty() && bare(candidate) == bare(word)) best = candidate;
   if (!best.empty() || word.size() < kPartLength) return best;
-  const auto whole = std::ranges::find_if(
-      candidates, [word](const std::string& c) { return c.find(word) != std::string::npos; });
+  const auto whole =
+      std::ranges::find_if(candidates, [word](const std::string& c) { return c.contains(word); });
   return whole == candidates.end() ? best : *whole;
 }
 

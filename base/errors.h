@@ -92,7 +92,7 @@ class AllProblems {
   }
   /// Adds a problem unless it is a duplicate.
   void add(const Problem& problem) {
-    if (std::ranges::find(all_, problem) == all_.end()) all_.push_back(problem);
+    if (!std::ranges::contains(all_, problem)) all_.push_back(problem);
   }
   const std::vector<Problem>& all() const { return all_; }
   void throw_if_any() const {

@@ -16,7 +16,7 @@ namespace {
 
 // Names the process's memory limits, if the loader has failed to map or allocate something.
 std::string advice_on_limits(const std::string& reason) {
-  const auto says = [&](const char* words) { return reason.find(words) != std::string::npos; };
+  const auto says = [&](const char* words) { return reason.contains(words); };
   if (!says("failed to map") && !says("cannot map") && !says("allocate")) return "";
   std::string limits;
   for (const auto& [resource, option] : {std::pair{RLIMIT_AS, 'v'}, {RLIMIT_DATA, 'd'}})

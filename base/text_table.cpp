@@ -277,7 +277,7 @@ TextTable::Field TextTable::field_at(std::size_t& at) {
   const char mark = line[first];
   field.is_quoted = true;
   field.text = field.text.substr(1, field.text.size() - 2);
-  if (field.text.find(mark) == std::string_view::npos) return field;
+  if (!field.text.contains(mark)) return field;
   std::string& text = unquoted_.emplace_back();
   for (std::size_t i = 0; i < field.text.size(); ++i) {
     text += field.text[i];

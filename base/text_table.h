@@ -62,9 +62,7 @@ inline std::string_view without_bom(std::string_view text) {
 /// Returns the line terminator: '\r' if the text has '\r' but no '\n' (Excel's Macintosh CSV),
 /// otherwise '\n'. O(first line).
 inline char line_end(std::string_view text) {
-  return text.find('\n') == std::string_view::npos && text.find('\r') != std::string_view::npos
-             ? '\r'
-             : '\n';
+  return !text.contains('\n') && text.contains('\r') ? '\r' : '\n';
 }
 
 /// Iterates over lines, without their terminators ("\n", "\r\n" or "\r"). The text must outlive

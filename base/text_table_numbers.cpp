@@ -107,7 +107,7 @@ TextTable::Ambiguity ambiguity_in(const NumberSurvey& seen, char decimal_sign, c
 }  // namespace
 
 void TextTable::detect_decimal_sign() {
-  const auto has = [&](char c) { return text_.find(c) != std::string_view::npos; };
+  const auto has = [&](char c) { return text_.contains(c); };
   const bool fields_may_have_commas = has(',') && (separator_ != ',' || has('"') || has('\''));
   if (!fields_may_have_commas && !has('.')) return;
   NumberSurvey seen;
@@ -133,7 +133,7 @@ std::string TextTable::with_point(std::string_view text) const {
   if (number.decimal_sign != 0) result[number.integer_end] = '.';
   if (number.groups == 0) return result;
   std::string integer = result.substr(0, number.integer_end);
-  std::erase_if(integer, [&](char c) { return number.mark.find(c) != std::string_view::npos; });
+  std::erase_if(integer, [&](char c) { return number.mark.contains(c); });
   return integer + result.substr(number.integer_end);
 }
 

@@ -18,7 +18,7 @@ add_library(consim_test_main OBJECT "${PROJECT_SOURCE_DIR}/tests/support/main.cp
 target_link_libraries(consim_test_main PUBLIC Boost::unit_test_framework)
 target_compile_definitions(consim_test_main PUBLIC BOOST_TEST_DYN_LINK)
 consim_compile_settings(consim_test_main)
-# Not fmt: at -O0 its pragmas leave GCC 12 unable to compile Eigen after it.
+# Not fmt: at -O0 its pragmas can leave GCC unable to compile Eigen after it.
 consim_add_profile(test nothing <boost/test/unit_test.hpp>)
 if(TARGET consim_test_headers)
   target_link_libraries(consim_test_headers PRIVATE consim_test_main)
@@ -38,7 +38,7 @@ function(consim_add_test name)
   else()
     consim_use_profile(${target} test)
   endif()
-  if(CMAKE_UNITY_BUILD)  # GCC 12 warns of these without a reason when sources are included.
+  if(CMAKE_UNITY_BUILD)  # GCC warns of these without a reason when sources are included.
     target_compile_options(${target} PRIVATE
       "$<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage;-Wno-maybe-uninitialized;-Wno-restrict>")
   endif()

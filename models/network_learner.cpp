@@ -35,8 +35,7 @@ bool belongs_to(const std::string& name, const std::string& layer) {
 // Whether a tensor may exist in only one of the two runs: batch norm's counter, and a custom
 // model's plain attributes and loss (python/consim/_output/state_dicts.py).
 bool is_optional(const std::string& name) {
-  return name.ends_with("num_batches_tracked") || name.starts_with("(loss)") ||
-         name.find('@') != std::string::npos;
+  return name.ends_with("num_batches_tracked") || name.starts_with("(loss)") || name.contains('@');
 }
 
 }  // namespace
@@ -59,7 +58,7 @@ std::vector<base::Problem> unused(const Start& start, const sim::ParameterLayout
            .allowed = fmt::format("its parameters are {}", base::joined(names, ", "))});
   for (const base::NamedArray& tensor : start.tensors)
     if (!start.from.is_new(tensor.name) && !is_optional(tensor.name) &&
-        std::ranges::find(names, tensor.name) == names.end())
+        !std::ranges::contains(names, tensor.name))
       problems.push_back({.key = "start_from",
                           .what = fmt::format("{} has {}, which the model doesn't have",
                                               start.from.file, tensor.name),

@@ -368,7 +368,7 @@ constexpr std::string_view kScatters[] = {"aten::index_put_", "aten::_index_put_
 // Returns the bytes of the call's tensors that its kernel doesn't access.
 double untouched_bytes(const OperatorCall& call) {
   const auto is_among = [&](std::span<const std::string_view> names) {
-    return std::ranges::find(names, call.name) != names.end();
+    return std::ranges::contains(names, call.name);
   };
   if (call.inputs.empty()) return 0;
   const TensorShape& first = input(call, 0);

@@ -60,7 +60,7 @@ void find_needs(Runs& runs) {
   for (PlannedRun& run : runs)
     for (const ControlReference& reference : control_references(run.scenario)) {
       const auto made = made_by.find(file_of(reference, run.output));
-      if (made != made_by.end() && std::ranges::find(run.needs, made->second) == run.needs.end())
+      if (made != made_by.end() && !std::ranges::contains(run.needs, made->second))
         run.needs.push_back(made->second);
     }
 }
@@ -347,7 +347,7 @@ void share_phases(Runs& runs) {
       const bool records = !run.scenario.output.messages.empty();  // so it must run all phases
       if (added || run.begins_at || records || !may_branch(run)) continue;
       PlannedRun& other = runs[known->second];
-      if (std::ranges::find(other.keep_phases, phase) == other.keep_phases.end()) {
+      if (!std::ranges::contains(other.keep_phases, phase)) {
         if (!will_reach(other, phase) && !has_kept(other, phase)) {
           known->second = i;
           continue;

@@ -236,7 +236,7 @@ Mixing default_mixing(const FamilyFacts& facts) {
 
 bool has_comma_in_path(const TopologySpec& spec) {
   const auto* file = std::get_if<GraphFile>(&spec.family);
-  return spec.mixing.file.find(',') != std::string::npos ||
+  return spec.mixing.file.contains(',') ||
          (file != nullptr && file->path.find(',') != std::string::npos);
 }
 

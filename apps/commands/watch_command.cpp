@@ -246,8 +246,7 @@ class Watch {
     for (const auto& [outcome, count] : counts) all += count;
     std::string text = fmt::format("{} {}", all, all == 1 ? "run" : "runs");
     for (const auto& [outcome, count] : counts)
-      text +=
-          fmt::format("{} {} {}", text.find(':') == std::string::npos ? ":" : ",", count, outcome);
+      text += fmt::format("{} {} {}", !text.contains(':') ? ":" : ",", count, outcome);
     return text;
   }
 

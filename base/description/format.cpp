@@ -140,8 +140,7 @@ Format<std::string> file_name() {
 }
 
 bool is_file_name(const std::string& text) {
-  return !text.empty() && text.size() <= 200 && text.find('/') == std::string::npos &&
-         printable(text);
+  return !text.empty() && text.size() <= 200 && !text.contains('/') && printable(text);
 }
 
 Format<std::string> path(const std::string& what) {

@@ -52,7 +52,7 @@ std::vector<Table> variants(const std::string& key, const std::vector<OptionSche
     for (const KeySchema& one : option.keys) {
       if (one.name != key) continue;
       const std::string text = print_value({one.values, {}});
-      if (std::ranges::find(texts, text) != texts.end()) continue;
+      if (std::ranges::contains(texts, text)) continue;
       texts.push_back(text);
       found.push_back(one.values);
     }
@@ -69,7 +69,7 @@ Table condition(const KeySchema& tag, const std::string& default_tag, const Opti
   Table properties;
   properties.set(tag.name, {tag_values(option), {}});
   Table table = keywords({{"properties", std::move(properties)}});
-  if (std::ranges::find(option.names, default_tag) == option.names.end())
+  if (!std::ranges::contains(option.names, default_tag))
     table.set("required", {texts({tag.name}), {}});
   return table;
 }

@@ -112,7 +112,7 @@ class Transfer {
       attempt.error = message_[0] != '\0' ? message_.data() : curl_easy_strerror(code);
     if (code == CURLE_PEER_FAILED_VERIFICATION)
       attempt.error += "; SSL_CERT_FILE can name the certificates to trust";
-    attempt.is_network_error = std::ranges::find(kNetworkErrors, code) != kNetworkErrors.end();
+    attempt.is_network_error = std::ranges::contains(kNetworkErrors, code);
     long status = 0;
     curl_off_t length = -1;
     curl_easy_getinfo(handle_.get(), CURLINFO_RESPONSE_CODE, &status);

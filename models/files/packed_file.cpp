@@ -155,7 +155,7 @@ bool is_like(const std::string& found, const std::string& member) {
 // Returns the member's name in the archive: an exact match, or else the first case-insensitive one.
 std::string name_in(const ZipArchive& zip, const std::string& member) {
   const std::vector<std::string> names = ZipMember::names(zip);
-  if (std::ranges::find(names, member) != names.end()) return member;
+  if (std::ranges::contains(names, member)) return member;
   const auto like =
       std::ranges::find_if(names, [&](const std::string& name) { return is_like(name, member); });
   return like == names.end() ? member : *like;
@@ -319,8 +319,8 @@ std::vector<ArchiveMember> read_archive(const std::string& file,
   TarReader reader(file, limit);
   std::vector<ArchiveMember> found;
   for (std::string name = reader.next(); !name.empty(); name = reader.next()) {
-    if (std::ranges::find(names, name) == names.end()) continue;
-    if (std::ranges::find(found, name, &ArchiveMember::name) != found.end())
+    if (!std::ranges::contains(names, name)) continue;
+    if (std::ranges::contains(found, name, &ArchiveMember::name))
       reader.fail(fmt::format("contains {} twice", name));
     std::vector<std::uint8_t> bytes = reader.bytes(name, limit);
     found.push_back({std::move(name), std::move(bytes)});

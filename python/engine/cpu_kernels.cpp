@@ -65,10 +65,10 @@ struct ConvolutionKernel {
 
 struct NormKernel {
   NormKernel(Sizes x, int groups, double epsilon, bool has_relu)
-      : layer{x[0],        x[1],
-              x[2] * x[3], groups,
-              nullptr,     nullptr,
-              epsilon,     has_relu ? 0 : -std::numeric_limits<float>::infinity()} {}
+      : layer{
+            x[0],    x[1],    x[2] * x[3], groups,
+            nullptr, nullptr, epsilon,     has_relu ? 0 : -std::numeric_limits<float>::infinity()} {
+  }
   // Also updates the running statistics of batch norm, if there are any.
   void forward(const Addresses<8>& addresses, float momentum) const {
     const auto [x, shortcut, y, weight, bias, moments, mean, variance] = pointers(addresses);

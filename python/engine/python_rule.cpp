@@ -384,7 +384,7 @@ std::vector<std::string> optimizer_keys(const scenarios::Scenario& scenario) {
         rate == std::string::npos ? one.key : one.key.substr(0, rate + kRate.size() - 1);
     // Another kind stands for its hyperparameters.
     const bool is_listed = is_sgd || key.ends_with("kind") || key.ends_with("learning_rate");
-    if (is_listed && std::ranges::find(keys, key) == keys.end()) keys.push_back(key);
+    if (is_listed && !std::ranges::contains(keys, key)) keys.push_back(key);
   }
   return keys;
 }
@@ -430,7 +430,7 @@ std::vector<std::string> notes_on_rule(const scenarios::Scenario& scenario) {
   std::vector<std::string> of_step, of_rate, notes = notes_on_variables(scenario, rule->use());
   if (rule->use().applies) return notes;
   for (const std::string& key : optimizer_keys(scenario))
-    if (key.find("learning_rate") != std::string::npos)
+    if (key.contains("learning_rate"))
       of_rate.push_back(key);
     else if (key.ends_with("kind") || key.ends_with("momentum") || key.ends_with("nesterov") ||
              key.ends_with("dampening") ||

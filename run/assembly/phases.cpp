@@ -413,7 +413,7 @@ base::Note gossip_note(const Scenario& scenario, const std::vector<SharedTopolog
     key += fmt::format(" {:d}{:d}{:d}{:d}{:d}", check.row_stochastic(), check.column_stochastic(),
                        check.min_weight >= 0, check.rooted, check.connected);
     const std::string note = (own ? fmt::format("phase.{}.topology: ", i) : "topology: ") + found;
-    if (!found.empty() && std::ranges::find(notes, note) == notes.end()) notes.push_back(note);
+    if (!found.empty() && !std::ranges::contains(notes, note)) notes.push_back(note);
   }
   return {base::joined(notes, "; "), base::NoteKind::kCaveat, key};
 }

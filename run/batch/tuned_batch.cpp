@@ -115,7 +115,7 @@ std::string note_on_open_choice(const Batch& tried) {
 void note_grid_edges(const Tuned& tuned, std::vector<std::string>& notes) {
   const std::vector<std::string> keys = tuned.at_border();
   for (const description::Change& chosen : tuned.tried[tuned.best].values)
-    if (std::ranges::find(keys, chosen.key) != keys.end())
+    if (std::ranges::contains(keys, chosen.key))
       notes.push_back(fmt::format(
           "the tuned value {}{} is at the edge of the search grid; a value beyond it may be better",
           text_of({chosen}), tuned.name.empty() ? "" : " of " + tuned.name));

@@ -54,7 +54,7 @@ bool is_known_during_run(const analysis::Quantity& quantity) {
   constexpr std::array kWithSteps = {"evaluations", "steps", "layers", "node_evaluations",
                                      "metrics"};
   const bool has_goal = quantity.within && std::holds_alternative<analysis::Goal>(*quantity.within);
-  return !has_goal && std::ranges::find(kWithSteps, quantity.group) != kWithSteps.end();
+  return !has_goal && std::ranges::contains(kWithSteps, quantity.group);
 }
 
 // The names that a script logs are known only once it has run.

@@ -226,9 +226,7 @@ std::map<std::string, std::string> fingerprints_by_path(const std::string& store
 std::vector<Difference> changed_inputs(const std::string& stored, const Scenario& scenario) {
   std::vector<Difference> changed;
   if (stored.empty()) return changed;
-  const auto is_stored = [&](const std::string& text) {
-    return stored.find(text) != std::string::npos;
-  };
+  const auto is_stored = [&](const std::string& text) { return stored.contains(text); };
   for (const InputFile& input : inputs_of(scenario))
     if (is_stored(" " + input.label() + "\n") && !is_stored(line_of(input)))
       changed.push_back({input.key, "another version of " + input.path, "the current one"});

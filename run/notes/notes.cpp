@@ -24,7 +24,7 @@ namespace {
 bool sends(const PhaseParts& phase, const topologies::Edge& edge) {
   if (!gossips(phase)) return false;
   const auto senders = phase.topology->graph.in_neighbours(edge.to);
-  return !phase.topology->mixing.fixed() || std::ranges::find(senders, edge.from) != senders.end();
+  return !phase.topology->mixing.fixed() || std::ranges::contains(senders, edge.from);
 }
 
 std::vector<std::string> silent_edges(const Scenario& scenario, const Assembly& parts) {

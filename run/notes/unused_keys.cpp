@@ -232,7 +232,7 @@ class UnusedKeys {
     const sim::ParameterLayout& layout = parts_.machine.learner->layout();
     if (!std::holds_alternative<models::GivenNetwork>(workload.model)) return layout.buffers > 0;
     return std::ranges::any_of(layout.buffer_blocks, [](const sim::ParameterBlock& block) {
-      return block.name.find("running_mean") != std::string::npos;
+      return block.name.contains("running_mean");
     });
   }
 

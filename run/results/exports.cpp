@@ -138,7 +138,7 @@ void export_each(const std::string& place, const std::vector<std::string>& given
     } catch (const base::InputError& error) {
       const bool is_about_result = error.problems().front().file == result;
       if (!has_folder) fs::remove(target.folder, none);  // if it is empty
-      if (!is_about_result || std::ranges::find(given, result) != given.end()) throw;
+      if (!is_about_result || std::ranges::contains(given, result)) throw;
       left_out.insert(left_out.end(), error.problems().begin(), error.problems().end());
     }
   }

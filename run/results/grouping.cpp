@@ -26,7 +26,7 @@ std::optional<base::Problem> missing_entry(const analysis::Quantity& quantity,
   std::vector<std::string> known;
   for (const results::ResultFile* file : files)
     for (std::string& part : parts_of_rows(*file, quantity))
-      if (std::ranges::find(known, part) == known.end()) known.push_back(std::move(part));
+      if (!std::ranges::contains(known, part)) known.push_back(std::move(part));
   base::Problem problem;
   problem.what =
       fmt::format("no result has {}/{}[{}]", quantity.group, quantity.column, quantity.which);
@@ -116,7 +116,7 @@ std::vector<std::string> different_keys(const std::vector<ComparedRun>& runs) {
   std::vector<std::string> keys;
   for (const ComparedRun* run : all_parts(runs))
     for (const auto& [key, a, b] : scenarios::differences(runs.front().scenario, run->scenario))
-      if (is_config_key(key) && std::ranges::find(keys, key) == keys.end()) keys.push_back(key);
+      if (is_config_key(key) && !std::ranges::contains(keys, key)) keys.push_back(key);
   return keys;
 }
 
@@ -129,7 +129,7 @@ void note_mixed_configs(const std::vector<ComparedRun>& runs, const std::string&
     const auto [known, added] = first.try_emplace(runs[i].cell() + '\n' + values[i], &runs[i]);
     if (added) continue;
     for (const auto& difference : scenarios::differences(known->second->scenario, runs[i].scenario))
-      if (is_config_key(difference.key) && std::ranges::find(keys, difference.key) == keys.end())
+      if (is_config_key(difference.key) && !std::ranges::contains(keys, difference.key))
         keys.push_back(difference.key);
   }
   if (keys.empty()) return;
@@ -178,7 +178,7 @@ void require_key(const std::string& option, const std::string& key,
     for (std::string one : scenarios::keys_of(run->scenario))
       for (std::size_t end = one.size(); end != std::string::npos; end = one.rfind('.')) {
         one.resize(end);  // tables too, such as workload.partition
-        if (std::ranges::find(known, one) == known.end()) known.push_back(one);
+        if (!std::ranges::contains(known, one)) known.push_back(one);
       }
   std::string nearest = base::nearest(key, known);
   if (nearest.empty()) nearest = scenarios::intended_key(key);

@@ -130,7 +130,7 @@ FeatureTable names_of(const std::vector<ComparedRun>& runs, ValueFormatter forma
   for (const ComparedRun& run : runs) {
     names.push_back(parts_of_name(run.scenario.name, format_value));
     for (const auto& [key, text] : names.back())
-      if (std::ranges::find(features, key) == features.end()) features.push_back(key);
+      if (!std::ranges::contains(features, key)) features.push_back(key);
   }
   FeatureTable table(runs.size());
   for (std::size_t i = 0; i < runs.size(); ++i)
@@ -200,7 +200,7 @@ bool is_unlabeled(const std::vector<ComparedRun>& runs, const std::string& key) 
   for (const ComparedRun& run : runs) {
     const std::string value = scenarios::heading_of(run.scenario, key);
     if (value == scenarios::kNotGiven) return false;
-    unlabeled |= run.row.find(value) == std::string::npos;
+    unlabeled |= !run.row.contains(value);
   }
   return unlabeled;
 }
@@ -223,10 +223,10 @@ std::pair<std::string, std::string> split_label(const std::string& name,
   std::vector<std::string> known;
   for (const ComparedRun& run : runs)
     for (const std::string& label : {run.row, run.column})
-      if (!label.empty() && std::ranges::find(known, label) == known.end()) known.push_back(label);
+      if (!label.empty() && !std::ranges::contains(known, label)) known.push_back(label);
   for (std::size_t at = name.find('='); at != std::string::npos; at = name.find('=', at + 1))
     if (const std::string label = scenarios::matching_label(name.substr(0, at), known);
-        std::ranges::find(known, label) != known.end())
+        std::ranges::contains(known, label))
       return {label, name.substr(at + 1)};
   throw base::InputError(
       {.key = base::spelled({"--label", "labels"}),

@@ -42,7 +42,7 @@ std::string key_label(const std::string& key) {
 
 // A run without consensus control is the loosest, so it follows the largest target.
 analysis::KeyAxis key_axis(const std::string& key) {
-  const bool is_of_control = key.find("algorithm.control.") != std::string::npos;
+  const bool is_of_control = key.contains("algorithm.control.");
   return {key, key_label(key), is_of_control ? "no control" : ""};
 }
 
@@ -255,8 +255,8 @@ std::string plot_results(const FigureRequest& options, const Notify& note) {
   if (!averages_only_seeds) note_mixed_configs(runs, axis == nullptr ? "" : axis->key, note);
   const analysis::ChartRequest request{.values = values,
                                        .against = against,
-                                       .log_x = options.logarithmic.find('x') != std::string::npos,
-                                       .log_y = options.logarithmic.find('y') != std::string::npos,
+                                       .log_x = options.logarithmic.contains('x'),
+                                       .log_y = options.logarithmic.contains('y'),
                                        .width = width_of(options),
                                        .shown = shown_range(options)};
   const std::vector<analysis::ChartRun> drawn = chart_runs(runs, against);

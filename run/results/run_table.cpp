@@ -109,7 +109,7 @@ analysis::ResultTable compared_table(const std::vector<analysis::TableEntry>& en
   std::vector<std::string> labels;
   for (const auto& row : table.rows) labels.push_back(row.label);
   const std::string baseline = scenarios::matching_label(options.baseline, labels);
-  if (std::ranges::find(labels, baseline) == labels.end())
+  if (!std::ranges::contains(labels, baseline))
     reject_argument("--baseline", fmt::format("no row is \"{}\"", options.baseline),
                     fmt::format("expected one of the rows {}", base::joined(labels, "; ")),
                     base::nearest(options.baseline, labels));

@@ -169,7 +169,7 @@ std::optional<BranchStart> branch_start(const Scenario& scenario, const Assembly
 }
 
 void keep_branch_of(const BranchStart& start, const RunOptions& options) {
-  if (std::ranges::find(options.keep_phases, start.phase) == options.keep_phases.end()) return;
+  if (!std::ranges::contains(options.keep_phases, start.phase)) return;
   if (const auto kept = record::read_checkpoint(start.file))
     record::copy_checkpoint(*kept, branch_path(options.output, start.phase));
 }

@@ -193,7 +193,7 @@ class ClusterFit {
   std::string starting_value(const Scenario& scenario, const std::string& key) const {
     std::string value = scenarios::value_of(scenario, key);
     const std::vector<std::string> known = scenarios::keys_of(scenario);
-    if (value == scenarios::kNotGiven && std::ranges::find(known, key) == known.end())
+    if (value == scenarios::kNotGiven && !std::ranges::contains(known, key))
       reject("the scenario has no key " + key, "expected a key of [cluster]",
              base::nearest(key, known));
     if (!key.starts_with("cluster.") || scaled_value(value, 1).empty())

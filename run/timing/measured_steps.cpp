@@ -38,7 +38,7 @@ std::string time_unit_of(std::string_view name) {
   for (const char c : base::lowercase(name)) text += c == '/' ? " per " : std::string(1, c);
   for (const std::string& word : base::split_name(text)) {
     const bool is_rate = before == "per" && base::read_unit(word).usual == "s" &&
-                         text.find("time") == std::string::npos;  // such as "it/s"
+                         !text.contains("time");  // such as "it/s"
     if (word != "min" && !is_rate && base::parse_duration("1 " + word))
       unit = word;
     else if (std::ranges::count(kTimeWords, word) == 0 && !base::split_number_and_unit(word))
@@ -65,7 +65,7 @@ bool is_known_key(const std::string& path) {
 std::string key_of_column(const std::string& name, const std::set<std::string>& columns) {
   std::string lower = base::lowercase(name);
   if (is_known_key(lower)) return lower;
-  if (name.find('.') != std::string::npos) return name;
+  if (name.contains('.')) return name;
   std::vector<std::string> words = base::split_name(lower);
   std::erase_if(words, [](const std::string& word) { return word[0] <= '9' && word[0] >= '0'; });
   const std::string key = scenarios::intended_key(base::joined(words, "_"));
@@ -116,8 +116,7 @@ std::string override_of(const OverrideColumn& column, const base::Table& table) 
   const std::optional<double> number = table.fields().number(text);
   if (!number) return column.key + "=" + text;
   // For 2, pandas writes 2.0 in a column that had gaps, and numpy.savetxt 2.000e+00.
-  if (text.find('.') != std::string::npos && *number == std::floor(*number))
-    text = fmt::format("{}", *number);
+  if (text.contains('.') && *number == std::floor(*number)) text = fmt::format("{}", *number);
   return column.key + "=" + text + column.unit;
 }
 

@@ -211,7 +211,7 @@ std::optional<std::string_view> prefix_of_header(std::string_view line) {
 
 std::optional<MeasuredSteps> read_nccl_tests(const std::string& path, const std::string& text,
                                              int nodes) {
-  if (text.find("busbw") == std::string::npos) return std::nullopt;
+  if (!text.contains("busbw")) return std::nullopt;
   std::vector<std::string_view> prefixes;
   for (base::Lines lines(base::without_bom(text)); lines.next();)
     if (const auto prefix = prefix_of_header(lines.line())) prefixes.push_back(*prefix);

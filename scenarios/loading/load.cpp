@@ -261,13 +261,13 @@ std::vector<Difference> differences(const Scenario& a, const Scenario& b) {
     if (std::string other = text_of(second, leaf.key); other != leaf.text)
       differences.push_back({leaf.key, leaf.text, std::move(other)});
   for (const Leaf& leaf : second)
-    if (std::ranges::find(first, leaf.key, &Leaf::key) == first.end() && leaf.text != kNotGiven)
+    if (!std::ranges::contains(first, leaf.key, &Leaf::key) && leaf.text != kNotGiven)
       differences.push_back({leaf.key, kNotGiven, leaf.text});
   return differences;
 }
 
 std::string matching_label(const std::string& given, const std::vector<std::string>& labels) {
-  if (std::ranges::find(labels, given) != labels.end()) return given;
+  if (std::ranges::contains(labels, given)) return given;
   const auto ends_so = [&](const std::string& label) {
     return label.ends_with(", " + given) || label.ends_with("," + given);
   };

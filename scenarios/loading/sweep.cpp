@@ -333,7 +333,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     Scenario scenario =
         read_scenario(root, {.file = base_.string(), .directory = base_.parent_path()}, report);
     for (const std::string& note : notes_on_document(root))
-      if (std::ranges::find(notes_, note) == notes_.end()) notes_.push_back(note);
+      if (!std::ranges::contains(notes_, note)) notes_.push_back(note);
     if (!names_itself(draft) && !draft.name_without_seed.empty()) {
       const bool keeps_name = draft.tunes.empty() && find_value(root, "name") != nullptr;
       scenario.name = (keeps_name ? scenario.name + "," : "") + draft.name_without_seed;
@@ -410,7 +410,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
       found = &other;
     }
     if (found != nullptr) return found;
-    const bool known = !arm.empty() && std::ranges::find(arms, arm) != arms.end();
+    const bool known = !arm.empty() && std::ranges::contains(arms, arm);
     report.add(
         at.place,
         {.key = at.key,

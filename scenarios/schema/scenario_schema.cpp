@@ -280,7 +280,7 @@ Format<std::string> profile(const std::vector<std::string>& names, const std::st
     const auto* text = value.get<std::string>();
     if (text == nullptr) return at.unexpected(value, allowed);
     if (sim::is_profile_path(*text)) return path(allowed).read(value, at, out);
-    if (std::ranges::find(names, *text) == names.end())
+    if (!std::ranges::contains(names, *text))
       return at.unexpected(value, allowed, base::nearest(*text, names));
     out = *text;
     return true;

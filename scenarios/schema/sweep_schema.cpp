@@ -174,7 +174,7 @@ class Reader {
         continue;
       }
       const std::vector<std::string> parts = parts_of(key);
-      if (std::ranges::find(parts, "") != parts.end())
+      if (std::ranges::contains(parts, ""))
         at.child(key).problem(
             entry.place, {.what = "a part of the key is empty",
                           .allowed = "expected names joined by single dots, such as run.epochs"});
@@ -216,7 +216,7 @@ class Reader {
           here.unexpected(entry.value, "a list of at least one value");
           return;
         }
-        if (std::ranges::find(found, key, &Axis::key) != found.end())
+        if (std::ranges::contains(found, key, &Axis::key))
           return here.problem(
               entry.place, {.what = "is given twice", .allowed = "put all its values in one list"});
         found.push_back({key, entry.place, *values});
@@ -271,7 +271,7 @@ class Reader {
           {.what = "is missing", .allowed = "expected a name for the arm's result files"});
     else if (text == nullptr || !is_arm_name(*text))
       at.child("name").unexpected(name->value, kArmNames);
-    else if (std::ranges::find(arms, *text, &Arm::name) != arms.end())
+    else if (std::ranges::contains(arms, *text, &Arm::name))
       at.child("name").problem(name->value.place,
                                {.what = fmt::format("\"{}\" appears twice", *text),
                                 .allowed = "give each arm its own name"});
@@ -362,7 +362,7 @@ std::vector<const Axis*> axes_of(const SweepText& sweep, const Arm& arm) {
   std::vector<const Axis*> axes;
   for (const Axis& axis : arm.axes) axes.push_back(&axis);
   for (const Axis& axis : sweep.axes)
-    if (std::ranges::find(arm.axes, axis.key, &Axis::key) == arm.axes.end()) axes.push_back(&axis);
+    if (!std::ranges::contains(arm.axes, axis.key, &Axis::key)) axes.push_back(&axis);
   std::ranges::stable_partition(axes, [](const Axis* axis) { return axis->key != "seed"; });
   return axes;
 }

@@ -60,7 +60,7 @@ class Neighbours {
   }
 
   /// Assumes equal degrees, since reading the node's offset would wait for the memory. Unless it is
-  /// inlined early, g++ 12 drops the call as one without effect.
+  /// inlined early, g++ can drop the call as one without effect.
   [[gnu::always_inline]] void prefetch(base::NodeId node) const {
     __builtin_prefetch(first_.data() + node);
     __builtin_prefetch(first_.data() + node + 1);

@@ -44,7 +44,7 @@ struct Tag {
 /// Number of bits in which an Event stores the size of its message.
 inline constexpr int kSizeBits = 56;
 
-// These two are no `enum class`, because g++ 12 can't convert a braced list to a struct if it omits
+// These two are no `enum class`, because g++ can't convert a braced list to a struct if it omits
 // a narrow bit-field of such a type.
 
 /// The purpose of a message or collective.

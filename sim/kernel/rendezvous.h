@@ -81,7 +81,7 @@ class Rendezvous {
   }
 
   /// Prefetches what a node needs when a message arrives, or when it enters a round.
-  /// Unless it is inlined early, g++ 12 drops the call as one without effect.
+  /// Unless it is inlined early, g++ can drop the call as one without effect.
   [[gnu::always_inline]] void prefetch(NodeId node, bool enters) const {
     __builtin_prefetch(states_.data() + node);
     const Inbox* box = inboxes_.data() + node;

@@ -66,8 +66,8 @@ void MessageLog::start_over() {
 void MessageLog::receives(const sim::Event& message) {
   if (next_ != nullptr) next_->receives(message);
   const topologies::Edge edge{message.source, message.target};
-  const bool is_heard = message.version != sim::kNoVersion && !failure_ &&
-                        std::ranges::find(config_.edges, edge) != config_.edges.end();
+  const bool is_heard =
+      message.version != sim::kNoVersion && !failure_ && std::ranges::contains(config_.edges, edge);
   if (!is_heard) return;
   const std::uint32_t step = message.tag.step;
   const std::uint32_t round = sim::number_in_step(message.kind, message.tag.round);

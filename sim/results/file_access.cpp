@@ -266,7 +266,7 @@ OpenFile open_for_reading(const std::filesystem::path& path) {
     }
   }
   // Another program's lock (EAGAIN) says nothing about the file.
-  if (reason.find("unable to lock file, errno = 11,") != std::string::npos)
+  if (reason.contains("unable to lock file, errno = 11,"))
     base::refuse_file(path, "another program has it open for writing", "close it there first");
   unsigned long long found = 0, whole = 0;
   constexpr const char* kCut =

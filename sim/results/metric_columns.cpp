@@ -4,9 +4,7 @@
 
 namespace consim::results {
 
-bool has_logged_metrics(const ResultFile& file) {
-  return file.scenario.find("\n[script]\n") != std::string::npos;
-}
+bool has_logged_metrics(const ResultFile& file) { return file.scenario.contains("\n[script]\n"); }
 
 std::vector<MetricColumn> metric_columns(const std::vector<std::string>& metrics, bool are_logged) {
   std::vector<MetricColumn> columns;

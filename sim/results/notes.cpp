@@ -34,8 +34,7 @@ void add_former_kind(base::Note& note) {
            {"since no function has read it", kUnusedByMethod},
            {"bucket has no effect, since the algorithm", kUnusedByMethod, "cluster.network.bucket"},
            {"algorithm has no effect, since", kCaveat, "algorithm"}})
-    if (note.text.find(former.text) != std::string::npos)
-      note = {note.text, former.kind, former.key};
+    if (note.text.contains(former.text)) note = {note.text, former.kind, former.key};
 }
 
 // The complete lines of a dataset, to which more can be appended in place.

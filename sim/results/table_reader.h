@@ -120,7 +120,7 @@ bool has_unknown_columns(Hdf5Id file, const Table<Row>& table) {
   const std::string group(table.group);
   const auto is_known = [&](const std::string& name) {
     return name == kChecksumColumn ||
-           std::ranges::find(table.columns, name, &Column<Row>::name) != table.columns.end();
+           std::ranges::contains(table.columns, name, &Column<Row>::name);
   };
   return std::ranges::any_of(names_in(file, group), [&](const std::string& name) {
     return !is_known(name) && is_column(file, group + '/' + name);

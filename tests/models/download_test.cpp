@@ -88,7 +88,7 @@ class Server {
     const std::string body = refusal.empty() ? behaviour.sent.substr(begin) : "";
     const std::string status =
         !refusal.empty() ? refusal
-        : begin == 0     ? "200 OK"
+        : begin == 0 ? "200 OK"
                      : fmt::format("206 Partial Content\r\nContent-Range: bytes {}-{}/{}", begin,
                                    behaviour.sent.size() - 1, behaviour.sent.size());
     const std::string text =

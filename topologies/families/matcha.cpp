@@ -219,7 +219,7 @@ bool is_usable(const TopologySpec& base, const description::Given& given) {
     return given.refuse(kBaseGraph, fmt::format("\"{}\" {}", text, what), "expected " + allowed);
   };
   if (known.directed) return refuse("is directed", "an undirected graph");
-  if (known.period != 1 || text.find(",budget=") != std::string::npos)
+  if (known.period != 1 || text.contains(",budget="))
     return refuse("is a sequence of graphs", "one graph");
   if (base.mixing != default_mixing(known))
     return refuse("has a mixing rule", "a graph without one, because MATCHA sets the weights");

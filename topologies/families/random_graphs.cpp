@@ -58,7 +58,7 @@ class Neighbours {
 
   bool fit(NodeId i, NodeId j) const {
     const std::span<const NodeId> row = of(i);
-    return i != j && std::ranges::find(row, j) == row.end();
+    return i != j && !std::ranges::contains(row, j);
   }
   void join(NodeId i, NodeId j) {
     add(i, j);
@@ -339,7 +339,7 @@ Graph make_graph(const BarabasiAlbert& graph) {
     chosen.clear();
     while (static_cast<NodeId>(chosen.size()) < m) {
       const NodeId j = ends[random.below(ends.size())];
-      if (std::ranges::find(chosen, j) == chosen.end()) chosen.push_back(j);
+      if (!std::ranges::contains(chosen, j)) chosen.push_back(j);
     }
     for (const NodeId j : chosen) join(j, i);
   }
@@ -397,8 +397,7 @@ std::vector<int> beside(int cell, int side, bool wrap) {
   std::vector<int> cells;
   for (int step = -1; step <= 1; ++step) {
     const int next = wrap ? (cell + step + side) % side : cell + step;
-    if (0 <= next && next < side && std::ranges::find(cells, next) == cells.end())
-      cells.push_back(next);
+    if (0 <= next && next < side && !std::ranges::contains(cells, next)) cells.push_back(next);
   }
   return cells;
 }

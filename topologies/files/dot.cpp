@@ -94,7 +94,7 @@ class Tokens {
     const std::size_t begin = at_++;
     while (at_ < text_.size() && in_word(text_[at_])) ++at_;
     const std::string_view word = text_.substr(begin, at_ - begin);
-    if (is_letter(word.front()) ? word.find('.') != std::string_view::npos : !is_numeral(word))
+    if (is_letter(word.front()) ? word.contains('.') : !is_numeral(word))
       source_.refuse(begin, fmt::format("the invalid unquoted name \"{}\"", word.substr(0, 60)),
                      "quote names that contain characters other than letters, digits and _");
     return std::string(word);

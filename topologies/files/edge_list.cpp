@@ -78,7 +78,7 @@ bool has_commas_in_names(std::string_view text) {
     const std::string_view line = lines.line();
     if (line.empty() || line.starts_with('#')) continue;
     const std::size_t first = line.find(' '), last = line.rfind(' ');
-    if (std::ranges::count(line, ' ') != 2 || line.find(", ") != std::string_view::npos ||
+    if (std::ranges::count(line, ' ') != 2 || line.contains(", ") ||
         line.find_first_of("\t;\"") != std::string_view::npos ||
         !numbers.number(line.substr(last + 1)))
       return false;
@@ -108,7 +108,7 @@ class EdgeListReader {
         if (layout.above > 0) table_.next();
         return read_matrix(layout.left);
       case LayoutKind::kNeighbours:
-        if (layout.left == 0 && source_.text.find(':') == std::string_view::npos)
+        if (layout.left == 0 && !source_.text.contains(':'))
           remark_ = "lines of different lengths are read as adjacency lists";
         return read_neighbours(layout.left);
       case LayoutKind::kUnknown:
@@ -239,7 +239,7 @@ class EdgeListReader {
   NodeId node(const Field& field) {
     check_name(field);
     // numpy.savetxt writes 10 as 1.0e+01, which would be sorted before 2.0e+00.
-    if (has_units() && field.text.find("e+") != std::string_view::npos)
+    if (has_units() && field.text.contains("e+"))
       if (const std::optional<double> number = table_.number(field.text))
         return nodes_.add(respelled_.emplace_back(fmt::format("{}", *number)));
     return nodes_.add(without_zeros(field.text));

@@ -203,7 +203,7 @@ FileGraph parse(GraphSource source, GraphFormat format) {
 
 void record_once(std::vector<std::string>& list, std::string_view text) {
   constexpr std::size_t kMaxRecorded = 1000;
-  if (!text.empty() && list.size() < kMaxRecorded && std::ranges::find(list, text) == list.end())
+  if (!text.empty() && list.size() < kMaxRecorded && !std::ranges::contains(list, text))
     list.emplace_back(text);
 }
 

@@ -57,9 +57,8 @@ std::optional<std::string> without(std::string words, std::string_view word) {
 bool may_name_nodes(const std::string& others, bool alone) {
   if (others == " ") return alone;
   return others.find_first_not_of(" 0123456789") != std::string::npos &&
-         std::ranges::none_of(std::to_array({" time ", " date ", " year "}), [&](const char* word) {
-           return others.find(word) != std::string::npos;
-         });
+         std::ranges::none_of(std::to_array({" time ", " date ", " year "}),
+                              [&](const char* word) { return others.contains(word); });
 }
 
 // Returns whether two names differ only in a numeric suffix, like node1 and node7.

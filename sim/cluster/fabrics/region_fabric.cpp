@@ -20,7 +20,7 @@ using RegionValues = std::vector<std::optional<double>>;
 
 bool suggests_round_trips(const std::string& title) {
   const std::string text = ' ' + base::lowercase(title);
-  const auto has = [&](const char* word) { return text.find(word) != std::string::npos; };
+  const auto has = [&](const char* word) { return text.contains(word); };
   return has("rtt") || has(" ping") || has("round");
 }
 

@@ -24,7 +24,7 @@ std::string region_key(const std::string& name) {
 
 // Converts the lines of a Markdown table to tab-separated ones.
 std::string without_markdown(std::string text) {
-  if (text.find('|') == std::string::npos) return text;
+  if (!text.contains('|')) return text;
   std::string plain;
   bool has_rule = false;
   for (base::Lines lines(base::without_bom(text)); lines.next(); plain += '\n') {
@@ -191,7 +191,7 @@ int header_match(std::string_view header, const ColumnKind& column) {
   const base::Heading heading = column.heading(header);
   if (is_quantity(heading, column)) return heading.match(column.name) == 2 ? 4 : 3;
   const std::string name = base::lowercase(header);
-  const auto has = [&](std::string_view word) { return name.find(word) != std::string::npos; };
+  const auto has = [&](std::string_view word) { return name.contains(word); };
   if (has(column.name) || has(column.synonym) ||
       (&column == &kLatencyColumn ? has("rtt") || name.starts_with("ping") : has("throughput")))
     return 2;

@@ -198,7 +198,7 @@ std::vector<std::string> device_names() { return names_of(embedded_devices()); }
 std::vector<std::string> link_names() { return names_of(embedded_links()); }
 
 bool is_profile_path(std::string_view name) {
-  return name.find('/') != std::string_view::npos || name.ends_with(".toml");
+  return name.contains('/') || name.ends_with(".toml");
 }
 
 Fields<NcclRates> NcclRates::keys() {

@@ -40,7 +40,7 @@ PrivateColumns private_columns(const PrivateState& state, const ParameterLayout&
   for (std::size_t i = 0; i < layout.buffer_blocks.size(); ++i) {
     const ParameterBlock& block = layout.buffer_blocks[i];
     const ColumnRange range{block.offset, block.offset + block.size};
-    const bool is_listed = state.has(block), is_typed = block.name.find('@') != std::string::npos;
+    const bool is_listed = state.has(block), is_typed = block.name.contains('@');
     const bool is_private = is_listed || layout.owner_of(i) == StateOwner::kClient;
     if (is_private) columns.buffers.push_back(range);
     if (is_private || layout.owner_of(i) == StateOwner::kNode)

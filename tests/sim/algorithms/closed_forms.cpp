@@ -65,7 +65,7 @@ const auto kComputes = data::make({0, 1'000, 1'234'567, 12'000'000});
 const auto kOverheads = data::make({0, 5'003});
 
 BOOST_DATA_TEST_CASE(a_round_takes_latency_plus_transfer_when_messages_do_not_share,
-                     kOrders* kRounds* kComputes* kOverheads, order, rounds, compute, overhead) {
+                     kOrders * kRounds * kComputes * kOverheads, order, rounds, compute, overhead) {
   Timing timing{order, rounds, Duration{compute}};
   timing.link.overhead = Duration{overhead};
   for (const auto& senders :
@@ -80,7 +80,7 @@ BOOST_DATA_TEST_CASE(a_round_takes_latency_plus_transfer_when_messages_do_not_sh
 }
 
 BOOST_DATA_TEST_CASE(a_round_on_a_circulant_graph_takes_degree_transfers_when_ports_are_shared,
-                     kOrders* kRounds* kComputes* kOverheads, order, rounds, compute, overhead) {
+                     kOrders * kRounds * kComputes * kOverheads, order, rounds, compute, overhead) {
   Timing timing{order, rounds, Duration{compute}};
   timing.link.sharing = Sharing::kNic;
   timing.link.overhead = Duration{overhead};
@@ -169,14 +169,16 @@ const auto kPlusOrders = data::make({Order::kAdaptThenCombine, Order::kCombineTh
 const auto kPlusRounds = data::make({1u, 2u, 5u});
 
 BOOST_DATA_TEST_CASE(unequal_nodes_follow_the_max_plus_recursion,
-                     kPlusOrders* kPlusRounds* data::xrange(kGraphs.size()), order, rounds, graph) {
+                     kPlusOrders * kPlusRounds * data::xrange(kGraphs.size()), order, rounds,
+                     graph) {
   const auto& senders = kGraphs[graph];
   const int n = static_cast<int>(senders.size());
   check(senders, tests::uneven_cluster(n, graph, kPlusLink), {order, rounds});
 }
 
 BOOST_DATA_TEST_CASE(jittered_nodes_follow_the_max_plus_recursion,
-                     kPlusOrders* kPlusRounds* data::xrange(kGraphs.size()), order, rounds, graph) {
+                     kPlusOrders * kPlusRounds * data::xrange(kGraphs.size()), order, rounds,
+                     graph) {
   const auto& senders = kGraphs[graph];
   Cluster cluster = tests::uneven_cluster(static_cast<int>(senders.size()), graph, kPlusLink);
   cluster.jitter = LogNormal{0.5};
@@ -185,7 +187,8 @@ BOOST_DATA_TEST_CASE(jittered_nodes_follow_the_max_plus_recursion,
 
 // One node is 50 times slower, so that its neighbours' messages wait for it.
 BOOST_DATA_TEST_CASE(a_strong_straggler_follows_the_max_plus_recursion,
-                     kPlusOrders* kPlusRounds* data::xrange(kGraphs.size()), order, rounds, graph) {
+                     kPlusOrders * kPlusRounds * data::xrange(kGraphs.size()), order, rounds,
+                     graph) {
   const auto& senders = kGraphs[graph];
   Cluster cluster = tests::uneven_cluster(static_cast<int>(senders.size()), graph, kPlusLink);
   cluster.step_time[1] = 50 * cluster.step_time[0];

@@ -195,7 +195,7 @@ const auto kRounds = data::make({1u, 3u});
 const auto kOverheads = data::make({0, 70'001});
 
 BOOST_DATA_TEST_CASE(equal_nodes_follow_the_recursion_of_ports,
-                     kOrders* kRounds* kOverheads* data::xrange(kGraphs.size()), order, rounds,
+                     kOrders * kRounds * kOverheads * data::xrange(kGraphs.size()), order, rounds,
                      overhead, graph) {
   const auto& senders = kGraphs[graph];
   const Cluster cluster{.nodes = static_cast<int>(senders.size()),
@@ -206,7 +206,7 @@ BOOST_DATA_TEST_CASE(equal_nodes_follow_the_recursion_of_ports,
 }
 
 BOOST_DATA_TEST_CASE(jittered_unequal_nodes_follow_the_recursion_of_ports,
-                     kOrders* kRounds* kOverheads* data::xrange(kGraphs.size()), order, rounds,
+                     kOrders * kRounds * kOverheads * data::xrange(kGraphs.size()), order, rounds,
                      overhead, graph) {
   const auto& senders = kGraphs[graph];
   Cluster cluster = tests::uneven_cluster(static_cast<int>(senders.size()), 7, link(overhead));

@@ -76,7 +76,7 @@ struct Trained {
 Trained trained(const sim::Threads& threads) {
   constexpr std::uint32_t kSteps = 20;
   const tests::ToyLearner learner(kToy);
-  sim::Swarm::Config config;  // designated initializers get a false warning from g++ 12 here
+  sim::Swarm::Config config;
   config.threads = threads;
   config.plan.steps = kSteps;
   sim::Swarm swarm(learner, config);
