@@ -65,13 +65,14 @@ inline ResultHeader example_header(const std::filesystem::path& output) {
   }
   header.topology.eigenvalues = {1, 0.53934466291663163, 0.53934466291663163, -0.20601132958329829,
                                  -0.20601132958329829};
-  header.topology.attributes = {{"beta", 0.53934466291663163},
-                                {"bipartite", false},
-                                {"connected", true},
-                                {"family", std::string("ring")},
-                                {"nodes", std::int64_t{5}},
-                                {"period", {}},
-                                {"rounds_to", std::vector<double>{1, 4, 8}}};
+  header.topology.attributes =
+      std::vector<results::Attribute>{{"beta", 0.53934466291663163},
+                                      {"bipartite", false},
+                                      {"connected", true},
+                                      {"family", std::string("ring")},
+                                      {"nodes", std::int64_t{5}},
+                                      {"period", {}},
+                                      {"rounds_to", std::vector<double>{1, 4, 8}}};
   header.work = {.per_step = {3.2e9, 1.5e8, 320},
                  .per_sample = {1e8, 4.6875e6, 10},
                  .parameters = 272474,
