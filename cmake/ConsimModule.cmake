@@ -22,6 +22,9 @@ function(consim_compile_settings target)
   target_compile_features(${target} PUBLIC cxx_std_23)
   set_target_properties(${target} PROPERTIES CXX_EXTENSIONS OFF POSITION_INDEPENDENT_CODE ON)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wshadow)
+  # When GCC 16.2 keeps the temporaries of a range-based for loop alive, as C++23 asks, it also destroys those that were never
+  # made, such as the T in `for (auto x : f(no && T().ok()))`. So they end before the loop begins (tests/base/compiler.cpp).
+  target_compile_options(${target} PRIVATE "$<$<CXX_COMPILER_ID:GNU>:-fno-range-for-ext-temps>")
   # Messages of failed checks name their source file without the path of the checkout.
   target_compile_options(${target} PRIVATE "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
   if(CMAKE_UNITY_BUILD)

@@ -9,7 +9,7 @@ from typing import Any, Protocol, Union
 from consim import _engine
 from consim.results import Result
 
-Source = Union[Result, str, os.PathLike[str]]
+Source = Result | str | os.PathLike[str]
 Sources = Union[Source, "_Sweep", Mapping[str, Result], Iterable[Union[Source, "_Sweep"]]]
 
 

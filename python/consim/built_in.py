@@ -6,7 +6,7 @@ import copy
 import os
 import warnings
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Union
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 import numpy
 import torch
@@ -27,7 +27,8 @@ if TYPE_CHECKING:
     from numpy.typing import ArrayLike
     from torch.utils.data import DataLoader, Dataset
 
-    Data = Union[ArrayLike, tuple[ArrayLike, ...], Mapping[str, ArrayLike], Dataset[Any], DataLoader[Any], "Split"]
+    _Arrays = ArrayLike | tuple[ArrayLike, ...] | Mapping[str, ArrayLike]
+    Data: TypeAlias = "_Arrays | Dataset[Any] | DataLoader[Any] | Split"
 
 
 def dataset(name: str, *, augment: bool = False, seed: int = 1, **keys: Any) -> tuple[Split, Split]:

@@ -9,7 +9,7 @@ import math
 import operator
 import pathlib
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple, Union
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from consim import _engine
 from consim._output import _notes, metric_names, step_values
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from torch import Tensor, nn
 
 Row = Mapping[str, float]
-Answer = Union[bool, Mapping[str, Any], None]
+Answer = bool | Mapping[str, Any] | None
 # Yields a copy of the model, given its parameters, its buffers and the fields of a replica.Choice.
 ModelOf = Callable[[Any, Any, tuple[Any, ...]], contextlib.AbstractContextManager[Any]]
 
@@ -217,7 +217,7 @@ class EarlyStopping(Callback):
         return self._waited >= self.patience
 
 
-Given = Union[Callback, Callable[..., Answer]]
+Given = Callback | Callable[..., Answer]
 
 
 class _Function(Callback):

@@ -7,7 +7,7 @@ import inspect
 import numbers
 from collections.abc import Mapping, Sequence
 from types import CodeType
-from typing import Any, Union
+from typing import Any
 
 from consim import _engine
 from consim._engine import InputError, Node, NodeMessage, Outbox, Variable
@@ -190,7 +190,7 @@ class Protocol:
         return servers, evaluated
 
 
-Algorithm = Union[Rule, Protocol]  # what `rule=` takes
+Algorithm = Rule | Protocol  # what `rule=` takes
 
 
 def _names_in(code: CodeType) -> list[str]:

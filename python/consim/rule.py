@@ -11,14 +11,14 @@ import difflib
 import functools
 import inspect
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, Union
+from typing import Any
 
 from consim import _engine
 from consim._engine import Message, Outbox, Step, Variable
 
 __all__ = ["Exchange", "Message", "Outbox", "Rule", "Step", "Variable"]
 
-Settings = Mapping[str, Union[str, float, bool, Sequence[str]]]  # keys such as {"kind": "top_k", "fraction": 0.1}
+Settings = Mapping[str, str | float | bool | Sequence[str]]  # keys such as {"kind": "top_k", "fraction": 0.1}
 
 ROUND_HOOKS = ("on_round_start", "on_round_end")
 _STEP_HOOKS = ("exchanges", "exchanges_at", "skip_exchanges", "prepare", "adapt", "receive", "receive_all", "mixed")

@@ -12,7 +12,7 @@ import shutil
 import sys
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Union
+from typing import TYPE_CHECKING, Any
 
 from consim import _engine, topologies
 from consim._data import region_tables
@@ -38,9 +38,9 @@ if TYPE_CHECKING:
     from consim._task.training import Runner
     from consim.built_in import BuiltInRunner, Data
 
-Scenario = Union[str, os.PathLike[str], Mapping[str, Any]]
-NodeData = Union[Sequence["Data"], Callable[[int], "Data"]]
-Partition = Union[Sequence[Sequence[int]], Mapping[Any, Sequence[int]]]
+Scenario = str | os.PathLike[str] | Mapping[str, Any]
+NodeData = Sequence["Data"] | Callable[[int], "Data"]
+Partition = Sequence[Sequence[int]] | Mapping[Any, Sequence[int]]
 
 _MAX_WORKERS = 1024  # as for the command's --threads
 

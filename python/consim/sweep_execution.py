@@ -10,7 +10,7 @@ import pathlib
 import time
 import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, Union
+from typing import Any
 
 from consim import _engine, runs, sweep_devices
 from consim._executor import markers, parcel, pools, settings
@@ -24,7 +24,7 @@ from consim.results import Result
 
 POLLING_INTERVAL = 0.05  # seconds
 
-Note = Union[str, _engine.Note, tuple[_engine.Note, str]]  # a note on the sweep, or a note and the name of its run
+Note = str | _engine.Note | tuple[_engine.Note, str]  # a note on the sweep, or a note and the name of its run
 
 _NOTES = "consim_notes"  # the attribute in which an exception carries the notes of its run
 _NOT_STARTED = "not started: the sweep was stopped, or the worker can't see output_dir"

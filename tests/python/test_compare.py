@@ -123,7 +123,7 @@ class Comparisons(InFolder):
             consim.compare(SCENARIO, arms=arms, **TASK, **SMALL, metric="test_loss", output_dir="out")
 
     def test_the_local_models_are_evaluated_however_their_metric_is_written(self):
-        more = {**SMALL, "arms": {"gossip": {}}, "lengths": [1], "rates": [0.1], "output_dir": "out"}
+        more = {**SMALL, "arms": {"gossip": {}}, "lengths": [1], "rates": [0.1], "output_dir": "out", "resume": True}
         long, short = (
             consim.compare(SCENARIO, **TASK, **more, metric=group + "local_test_accuracy_mean").table
             for group in ("evaluations/", "")

@@ -227,9 +227,10 @@ class Extension(unittest.TestCase):
         keys = {**MICRO, "topology.nodes": 2, "optimizer.kind": "adamw", "output.extendable": True}
         with tempfile.TemporaryDirectory() as folder:
             output = pathlib.Path(folder, "run.h5")
-            run(model, F.cross_entropy, DATA, {**keys, "run.steps": 10}, output=output)
+            how = {"output": output, "version": "v1"}  # without a version, resuming repeats the first steps
+            run(model, F.cross_entropy, DATA, {**keys, "run.steps": 10}, **how)
             with reference.recorded_schedule() as schedule:
-                extended = run(model, F.cross_entropy, DATA, {**keys, "run.steps": 14}, output=output, resume=True)
+                extended = run(model, F.cross_entropy, DATA, {**keys, "run.steps": 14}, **how, resume=True)
             self.assertGreaterEqual(min(step for _, step in schedule), 6)
             whole = run(model, F.cross_entropy, DATA, {**keys, "run.steps": 14})
             torch.testing.assert_close(extended.state_dict(), whole.state_dict(), rtol=0, atol=0)

@@ -95,7 +95,8 @@ class Files(Case):
         ]:
             with self.subTest(folder):
                 file = str(self.write(folder, {"zoo/__init__.py": "", **metadata}) / "zoo/__init__.py")
-                self.assertEqual((installed.is_library_file(file), callers._is_own(file, "zoo")), (expected, not expected))
+                found = installed.is_library_file(file), callers._is_own(file, "zoo")
+                self.assertEqual(found, (expected, not expected))
 
     def test_a_folder_whose_name_extends_that_of_consim_is_the_users(self):
         self.assertTrue(installed.is_library_file(consim.__file__))

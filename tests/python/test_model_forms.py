@@ -133,7 +133,7 @@ consim.run(ring, model=Wrong(6, 3), loss=F.cross_entropy, train=data, test=data,
                 out.combine(self.x, (self.x, self.part))
 
         with tempfile.TemporaryDirectory() as folder:
-            sweep = {"axes": {"seed": [1]}, "output_dir": folder, "loss": F.cross_entropy}
+            sweep = {"axes": {"seed": [1]}, "output_dir": folder, "loss": F.cross_entropy, "resume": True}
             task = {"model": network(), "train": samples(), "test": samples(), "rule": Pull(0.9)}
             first = consim.sweep(RING, **sweep, **task)
             again = consim.sweep(RING, **sweep, **{**task, "model": network()})  # an equal one
@@ -142,7 +142,7 @@ consim.run(ring, model=Wrong(6, 3), loss=F.cross_entropy, train=data, test=data,
             for name, other in others.items():
                 with (
                     self.subTest(name),
-                    self.assertRaisesRegex(consim.InputError, f"differences in .*{name}.*; overwrite=True reruns"),
+                    self.assertRaisesRegex(consim.InputError, f"differences in .*{name}.*; resume=True with"),
                 ):
                     consim.sweep(RING, **{**sweep, **task, name: other})
 

@@ -116,7 +116,7 @@ class Training(unittest.TestCase):
 
     def test_a_sweep_reuses_its_results_only_for_the_same_data(self):
         with tempfile.TemporaryDirectory() as folder:
-            arguments = {"axes": {"seed": [1, 2]}, "output_dir": folder, **TASK, "threads": 1}
+            arguments = {"axes": {"seed": [1, 2]}, "output_dir": folder, **TASK, "threads": 1, "resume": True}
             for _ in range(2):
                 self.assertFalse(consim.sweep(SCENARIO, train=SETS, **arguments).failures)
             with self.assertRaisesRegex(consim.InputError, "the training data"):

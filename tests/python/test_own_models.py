@@ -424,7 +424,7 @@ def penalized(model, batch, context):
 class Declarations(unittest.TestCase):
     def test_a_sweep_varies_stores_and_compares_params(self):
         def sweep(values, lr=0.1):
-            own = {"params": {"mu": 9.0, "lr": lr}, "axes": {"params.mu": values}, "output_dir": folder}
+            own = {"params": {"mu": 9.0, "lr": lr}, "axes": {"params.mu": values}, "output_dir": folder, "resume": True}
             return consim.sweep(SCENARIO, model=make, step=penalized, optimizer=optimizer, **own, **DATA, threads=1)
 
         def optimizer(model, context):

@@ -212,7 +212,8 @@ def test_a_harmless_edit_trains_nothing_again(name):
 
 def test_without_consent_the_error_names_each_way_out():
     sweep(seeds=(1, 2))
-    with rewriting(), pytest.raises(consim.InputError, match="2 runs.*resume=True.*overwrite=True.*output_dir.*version="):
+    ways = "2 runs.*resume=True.*overwrite=True.*output_dir.*version="
+    with rewriting(), pytest.raises(consim.InputError, match=ways):
         sweep(seeds=(1, 2, 3))
     assert not os.path.exists("out/seed=3.h5")
 
@@ -476,8 +477,8 @@ def test_every_idiom_has_the_same_identity_each_time():
     for name in idioms.IDIOMS:
         case, fresh = idioms.build(name), idioms.build(name)
         data = case.inputs, case.targets
-        found = [labels_of({"model": one.model, "loss": one.loss, "train": data, "test": data}) for one in (case, fresh)]
-        assert found[0] == found[1], name
+        first, second = ({"model": one.model, "loss": one.loss, "train": data, "test": data} for one in (case, fresh))
+        assert labels_of(first) == labels_of(second), name
 
 
 def test_a_dataset_keeps_no_samples_and_no_open_file():

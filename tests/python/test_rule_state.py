@@ -117,7 +117,7 @@ class Attributes(unittest.TestCase):
         options = {"axes": {"seed": [1, 2]}, "output_dir": self.folder, "rule": Grows(), "threads": 1}
         self.interrupt(consim.sweep, SCENARIO, **options)
         with self.assertWarnsRegex(UserWarning, "started over.*self.history"):
-            done = consim.sweep(SCENARIO, **options)
+            done = consim.sweep(SCENARIO, **options, resume=True)
         for seed in (1, 2):
             alone = run(Grows, set={"seed": seed})
             self.assertEqual(list(done.results[f"seed={seed}"].steps.train_loss), list(alone.steps.train_loss))

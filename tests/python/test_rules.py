@@ -124,6 +124,7 @@ class Rules(unittest.TestCase):
         whole = consim.run(scenario, rule=Multiples(7), threads=1).summary
         with tempfile.TemporaryDirectory() as folder:
             options = {"rule": Stopping(7), "output": f"{folder}/a.h5", "resume": True, "threads": 1}
+            options["version"] = "v1"  # without it, the repeated steps would raise the signal again
             for _ in range(3):
                 with self.assertRaises(KeyboardInterrupt):
                     consim.run(scenario, **options)

@@ -62,7 +62,8 @@ class Seeds(unittest.TestCase):
     def sweep(self, name="out", scenario=SCENARIO, axes=None, **arguments):
         with warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always", UserWarning)
-            done = consim.sweep(scenario, axes=axes or {"seed": [2, 3]}, output_dir=self.folder / name, **arguments)
+            axes = axes or {"seed": [2, 3]}
+            done = consim.sweep(scenario, axes=axes, output_dir=self.folder / name, resume=True, **arguments)
         self.assertEqual(done.failures, {})
         return done, [str(one.message) for one in caught if issubclass(one.category, UserWarning)]
 

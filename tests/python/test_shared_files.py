@@ -97,7 +97,7 @@ class Secrets(InFolder):
         consim.run(RING, set=longer, params=renewed, output="a.h5", resume=True, **TASK)
         stored = []
         for params in ({"hub_token": TOKEN}, renewed):
-            consim.sweep(RING, axes={"seed": [1]}, params=params, output_dir="sweep", **TASK)
+            consim.sweep(RING, axes={"seed": [1]}, params=params, output_dir="sweep", resume=True, **TASK)
             stored.append(pathlib.Path("sweep/seed=1.h5").read_bytes())
         self.assertEqual(*stored)
         self.assertEqual(files_with(TOKEN), [])

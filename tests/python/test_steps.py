@@ -309,7 +309,7 @@ class Steps(unittest.TestCase):
 
         with tempfile.TemporaryDirectory() as folder:
             arguments = {"axes": {"seed": [1]}, "output_dir": folder, "train": TEXTS, "test": TEXTS, "threads": 1}
-            arguments.update(model=language_model(), step=next_token, collate_fn=padded)
+            arguments.update(model=language_model(), step=next_token, collate_fn=padded, resume=True)
             (result,) = consim.sweep(SETUP.scenario, **arguments).results.values()
             expected = run(language_model(), next_token, TEXTS, collate_fn=padded)
             torch.testing.assert_close(result.state_dict(), expected.state_dict(), rtol=0, atol=0)

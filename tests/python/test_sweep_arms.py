@@ -127,12 +127,12 @@ class OwnCode(InFolder):
         written = first.results["a"].path.stat().st_mtime_ns
         with warned() as notes:
             arms = {"c": {"rule": Rarely}, "d": {}, "a": {"rule": Sometimes}}
-            done = consim.sweep(RING, arms=arms, output_dir="a", **TASK)
+            done = consim.sweep(RING, arms=arms, output_dir="a", resume=True, **TASK)
         self.assertEqual([note for note in notes if "not part of this sweep" not in note], [])
         self.assertEqual((done.failures, done.results["a"].path.stat().st_mtime_ns), ({}, written))
         for arms in ({"a": {"rule": Rarely}}, {"a": {}}, {"b": {}}, {"d": {"optimizer": adam}}):
             with self.subTest(arms), self.assertRaisesRegex(consim.InputError, "overwrite=True"):
-                consim.sweep(RING, arms=arms, output_dir="a", **TASK)
+                consim.sweep(RING, arms=arms, output_dir="a", resume=True, **TASK)
 
     def test_an_arm_without_a_rule_keeps_its_algorithms(self):
         phases = [{"until": 0.5, "algorithm": {"kind": "allreduce"}}, {"until": 1.0}]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Sequence
-from typing import Any, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 import numpy
 import torch
@@ -24,7 +24,7 @@ from consim._torch import out_of_memory
 from consim._torch.guesses import Guesses
 from consim._torch.transfers import upload
 
-Effects = tuple[list[int], Optional[numpy.ndarray], dict[str, float]]  # `idle`, `change` and `values` of worker.Outcome
+Effects = tuple[list[int], numpy.ndarray | None, dict[str, float]]  # `idle`, `change` and `values` of worker.Outcome
 
 
 class _Job(NamedTuple):

@@ -18,8 +18,8 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Protocol
 
 from consim import _engine
-from consim._state.installed import is_library_file
 from consim._output import _notes
+from consim._state.installed import is_library_file
 from consim._torch import devices, torch_state
 
 BLOCKED_SECONDS = 60.0

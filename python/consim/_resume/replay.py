@@ -153,7 +153,7 @@ def machine_of(work: Any) -> Signal:
 
 @functools.cache
 def _installation() -> str:
-    first = pathlib.Path("/proc/cpuinfo").read_text().partition("\n\n")[0]
+    first = pathlib.Path("/proc/cpuinfo").read_text(encoding="utf-8").partition("\n\n")[0]
     cpu = re.findall(r"^(?:model name|flags|CPU part|Features)\s*:(.*)", first, re.MULTILINE)
     pytorch = [one.version for one in metadata.distributions(name="torch")][:1]
     return " ".join([_engine.__version__, *cpu, *pytorch])

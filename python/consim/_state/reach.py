@@ -23,8 +23,8 @@ import numpy
 import torch
 from torch import Tensor, nn
 
-from consim._state.installed import is_installed, is_library, is_library_file
 from consim._output.state_dicts import LOSS
+from consim._state.installed import is_installed, is_library, is_library_file
 from consim._torch import compat
 
 MISSING: Any = type("Missing", (), {})()  # the value of a key that a container doesn't have

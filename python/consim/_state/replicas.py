@@ -14,7 +14,6 @@ import numpy
 import torch
 from torch import Tensor, nn
 
-from consim._state.installed import is_library_file
 from consim._output.state_dicts import LOSS
 from consim._state import hook_traces, loan, reach, round_hooks
 from consim._state.archive import Vocabulary
@@ -22,6 +21,7 @@ from consim._state.attributes import Attributes
 from consim._state.findings import Findings
 from consim._state.frozen import FrozenWeights
 from consim._state.guards import Guards
+from consim._state.installed import is_library_file
 from consim._state.mapped_rows import LARGE_ROW
 from consim._state.node_state import row_slots
 from consim._state.replica import TRIAL, Common, Replica, Rows
