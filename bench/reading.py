@@ -127,7 +127,7 @@ def result(n: int, *words: str) -> list[str]:
 
 
 READERS: dict[str, Callable[[int], list[str]]] = {
-    **{kind: lambda n, kind=kind: graph(kind, n) for kind in GRAPHS},  # type: ignore[misc]
+    **{kind: lambda n, kind=kind: graph(kind, n) for kind in GRAPHS},
     "metis": metis,
     "mixing": mixing,
     "npz": arrays,

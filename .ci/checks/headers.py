@@ -98,7 +98,7 @@ class Branches:
             free = os.open(folder / "free", os.O_RDWR)
             os.write(free, b"x" * ((os.cpu_count() or 1) - 1))
             # With a minimal set of checks, clang-tidy serves as the compiler.
-            result = subprocess.run([kept.tool("clang-tidy"), "--quiet", "--checks=-*,misc-definitions-in-headers",
+            result = subprocess.run([*kept.clang_tidy(), "--quiet", "--checks=-*,misc-definitions-in-headers",
                                      folder / "all.cpp", "--", *words], capture_output=True, text=True,
                                     env={**os.environ, "LD_PRELOAD": str(library), "BRANCHES": place})
             os.close(free)

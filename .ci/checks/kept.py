@@ -55,6 +55,13 @@ def tool(name: str) -> str:
     return str(installed_tools() / PLACES.get(name, f"bin/{name}"))
 
 
+@functools.cache
+def clang_tidy() -> list[str]:
+    """Return the command for clang-tidy with the standard library of g++, which may not be the system's."""
+    library = subprocess.check_output(["g++", "-print-libgcc-file-name"], text=True).strip()
+    return [tool("clang-tidy"), f"--extra-arg=--gcc-install-dir={os.path.dirname(os.path.realpath(library))}"]
+
+
 class Clean:
     """The set of inputs in which one rule found nothing."""
 

@@ -72,7 +72,7 @@ def _tidy(root: pathlib.Path, build: pathlib.Path, name: str, command: str) -> l
     options = []
     if hdf5 := re.search(r"-isystem (\S*hdf5\S*)", command):
         options = ["--extra-arg=-include", f"--extra-arg={_other_types(pathlib.Path(hdf5[1]), build)}"]
-    result = subprocess.run([kept.tool("clang-tidy"), "-p", str(build), "--quiet", *options, str(root / name)],
+    result = subprocess.run([*kept.clang_tidy(), "-p", str(build), "--quiet", *options, str(root / name)],
                             cwd=root, capture_output=True, text=True)
     findings = [tree.Finding(os.path.relpath(match["file"], root), int(match["line"]), RULE, match["what"])
                 for match in map(PLACE.match, result.stdout.splitlines()) if match]

@@ -236,7 +236,8 @@ class Work:
         given: dict[str, Any] = {field.name: arguments.get(field.name) for field in dataclasses.fields(Work)}
         for name in ("threads",) if given["processes"] is False else ("threads", "processes"):
             given[name] = _checked_count(name, given[name])
-        return Work(**{**given, "params": None, "clients": 0})
+        given.update(params=None, clients=0)
+        return Work(**given)
 
     def for_seed(self, seed: int) -> Work:
         """Returns the work of one run. If `model` is a function, it is replaced by the model of this seed."""

@@ -70,9 +70,9 @@ def recording(found: list[Relayed]) -> Iterator[None]:
 
 
 def _forms_of(warning: Warning) -> list[bytes]:
-    bases = [(base, (str(warning),), {}) for base in type(warning).__mro__ if issubclass(base, Warning)]
+    bases = [base for base in type(warning).__mro__ if issubclass(base, Warning)]
     forms = []
-    for form in [(type(warning), warning.args, vars(warning)), *bases]:
+    for form in [(type(warning), warning.args, vars(warning)), *((base, (str(warning),), {}) for base in bases)]:
         with contextlib.suppress(Exception):  # such as a class within a function
             forms.append(pickle.dumps(form))
     return forms

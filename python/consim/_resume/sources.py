@@ -134,9 +134,10 @@ def _attributes(value: Any) -> dict[str, Any]:
     """Returns an object's attributes. For a library's, these are the arguments of its constructor that aren't defaults,
     since the others depend on its version."""
     found = {key: one for key, one in getattr(value, "__dict__", {}).items() if key != "training"}  # a run sets that
-    if not is_library(type(value)):
+    kind: type = type(value)
+    if not is_library(kind):
         return found
-    defaults = _defaults(type(value))
+    defaults = _defaults(kind)
     constants = {key: found[key] for key in found.keys() & defaults.keys() if _is_constant(found[key])}
     return {key: one for key, one in constants.items() if not (_is_constant(defaults[key]) and one == defaults[key])}
 

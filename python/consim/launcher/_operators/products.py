@@ -110,6 +110,8 @@ VERSIONS: dict[str, Callable[..., Any]] = {
         for name in ("mm", "bmm", "addmm", "baddbmm")
         for overload in ("dtype", "dtype_out")
     },
-    **dict.fromkeys(["aten::_grouped_mm", "aten::_scaled_grouped_mm", "aten::_scaled_grouped_mm_v2.out"], _grouped),
+    "aten::_grouped_mm": _grouped,
+    "aten::_scaled_grouped_mm": _grouped,
+    "aten::_scaled_grouped_mm_v2.out": _grouped,
 }
 REPLACEMENTS: dict[str, Callable[..., Any]] = {"aten::_scaled_mm": _scaled, "aten::_scaled_mm_v2": _scaled_by_recipe}
