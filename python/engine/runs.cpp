@@ -31,6 +31,7 @@
 #include "python/engine/watcher.h"
 #include "run/execute.h"
 #include "run/forecast.h"
+#include "run/inputs/input_files.h"
 #include "run/inputs/scenario_source.h"
 #include "run/inputs/stored_run.h"
 #include "run/notes/note_sink.h"
@@ -242,6 +243,16 @@ void bind_resolved_run(nb::module_& module) {
   bind_scenario_facts(type);
 }
 
+// Returns the keys whose files no longer have the contents that a result's run has read.
+std::vector<std::string> keys_of_changed_inputs(const std::string& result) {
+  const results::ResultFile file = results::read_description(result);
+  std::vector<std::string> keys;
+  for (const auto& one :
+       run::changed_inputs(file.summary.attributes.input_files, run::StoredRun(file).scenario()))
+    keys.push_back(one.key);
+  return keys;
+}
+
 // Reads single keys, which Python needs before it can make the model.
 void bind_scenario_keys(nb::module_& module) {
   const auto bind = [&](const char* name, auto read) {
@@ -265,6 +276,7 @@ void bind_scenario_keys(nb::module_& module) {
       "lost_inputs",
       [](const std::string& result) { return run::lost_inputs(results::read_description(result)); },
       "result"_a);
+  module.def("changed_inputs", &keys_of_changed_inputs, "result"_a);
   module.def("toml", &text_of, "scenario"_a);
   module.def("is_result_file", &run::is_result_file, "file"_a);
   module.def(

@@ -146,8 +146,8 @@ class Metrics(unittest.TestCase):
             self.assertIn(f"{values[0]:.12f}"[:6], subprocess.check_output(table, text=True))
             figure = os.path.join(folder, "f1.svg")
             subprocess.check_output([*command, "plot", folder, "--value", "test[f1]", "-o", figure])
-            with self.assertRaisesRegex(consim.InputError, "differences in the metrics"):
-                consim.sweep(SCENARIO, **arguments, metrics={"auc": auc})
+            with self.assertRaisesRegex(consim.InputError, "differences in the source of the metrics"):
+                consim.sweep(SCENARIO, **arguments, metrics={"auc": auc}, resume=True)
 
     def test_wrong_metrics_are_rejected_with_the_cause(self):
         for text, arguments in {

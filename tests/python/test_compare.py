@@ -79,7 +79,7 @@ class Comparisons(InFolder):
         self.assertEqual(sorted(answer.table.index), ["ddp", "smooth,eps=0.1", "smooth,eps=0.2"])
         self.assertNotIn("no effect", repr([notes, answer.caveats]))
         with self.assertRaisesRegex(consim.InputError, "has its own loss"):
-            consim.compare(SCENARIO, arms=arms, **TASK, **more, metric="test_loss", output_dir="out")
+            consim.compare(SCENARIO, arms=arms, **TASK, **more, metric="test_loss", output_dir="out", resume=True)
         with warned() as notes:
             consim.table("out/trainings", "simulated_seconds")
         self.assertIn("default cluster", " ".join(notes))

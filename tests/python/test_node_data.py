@@ -129,8 +129,8 @@ class Training(unittest.TestCase):
                 return torch.load(f"{folder}/{node}.pt")
 
             def sweep(**more):
-                axes = {"topology.nodes": [3, 4]}
-                done = consim.sweep(SCENARIO, axes=axes, output_dir=f"{folder}/all", train=load, **TASK, **more)
+                axes, how = {"topology.nodes": [3, 4]}, {"output_dir": f"{folder}/all", "resume": True}
+                done = consim.sweep(SCENARIO, axes=axes, train=load, **how, **TASK, **more)
                 return [one.attributes["trajectory_hash"] for one in done.results.values()]
 
             for node in range(4):

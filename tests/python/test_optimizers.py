@@ -210,11 +210,12 @@ class Guarantees(unittest.TestCase):
                 return torch.optim.SGD(model.parameters(), lr, beta)
 
             tune = {"axes": {"optimizer.learning_rate": [1e-4, 0.05, 100.0]}, "seeds": [9], "lowest": "train_loss"}
-            return consim.sweep(SCENARIO, tune=tune, output_dir=folder, **TASK, optimizer=optimizer, threads=1)
+            how = {"output_dir": folder, "resume": True, "threads": 1}
+            return consim.sweep(SCENARIO, tune=tune, **how, **TASK, optimizer=optimizer)
 
         with tempfile.TemporaryDirectory() as folder:
             self.assertEqual([sweep(0.9).tuned[""]["optimizer.learning_rate"] for _ in range(2)], [0.05, 0.05])
-            with self.assertRaisesRegex(consim.InputError, "differences in the optimizer"):
+            with self.assertRaisesRegex(consim.InputError, "differences in the settings of the optimizer"):
                 sweep(0.5)
 
 

@@ -218,14 +218,10 @@ def test_without_consent_the_error_names_each_way_out():
     assert not os.path.exists("out/seed=3.h5")
 
 
-@pytest.mark.parametrize("answer", [consim.study, consim.compare])
-def test_studies_and_comparisons_need_consent_only_for_earlier_calls(answer):
-    options = {"fractions": [0.5], "seeds": 2}
-    if answer is consim.compare:
-        options = {"arms": {"gossip": {"algorithm": {"kind": "dsgd"}}}, "lengths": [1], "rates": [0.1], "seeds": 2}
-
+def assert_consent_is_only_for_earlier_calls(answer, **options):
     def call(value, **more):
-        return repr(answer(SCENARIO, output_dir="out", **options, **program(EDITS["namespace"], value), **more))
+        work = program(EDITS["namespace"], value)
+        return repr(answer(SCENARIO, output_dir="out", seeds=2, **options, **work, **more))
 
     first = call(1)
     with rewriting():
@@ -235,6 +231,15 @@ def test_studies_and_comparisons_need_consent_only_for_earlier_calls(answer):
     second = call(2, resume=True, overwrite=True)
     os.rename("out", "before")
     assert call(2) == second != first
+
+
+def test_a_study_needs_consent_only_for_earlier_calls():
+    assert_consent_is_only_for_earlier_calls(consim.study, fractions=[0.5])
+
+
+def test_a_comparison_needs_consent_only_for_earlier_calls():
+    arms = {"gossip": {"algorithm": {"kind": "dsgd"}}}
+    assert_consent_is_only_for_earlier_calls(consim.compare, arms=arms, lengths=[1], rates=[0.1])
 
 
 def test_overwrite_repeats_what_no_comparison_could_tell_apart():

@@ -106,9 +106,9 @@ class OwnCode(InFolder):
 
         for name in arms:
             with warned(), self.assertRaises(KeyboardInterrupt):
-                consim.sweep(scenario, arms=arms, output_dir="a", callbacks=[press], **TASK)
+                consim.sweep(scenario, arms=arms, output_dir="a", callbacks=[press], resume=True, **TASK)
             self.assertEqual(consim.open_result(f"a/{name}.h5").status, "interrupted")
-        done = consim.sweep(scenario, arms=arms, output_dir="a", **TASK)
+        done = consim.sweep(scenario, arms=arms, output_dir="a", callbacks=[press], resume=True, **TASK)
         self.assertEqual(len(presses), len(arms))
         for name in arms:
             self.assertEqual(bits(done.results[name]), bits(alone(name, scenario)), name)

@@ -170,7 +170,7 @@ class Reuse:
         replays = [(one.claim.arm, self._request(one, seconds / len(chosen))) for one in chosen]
         for one, difference in zip(chosen, repeat(replays) if replays else ()):
             if difference:
-                self._changed.setdefault(one.origin, f"other code or data: repeating {one.run.path.name} {difference}")
+                self._changed.setdefault(one.origin, _cause(one.run.path, difference))
         for one in found:
             one.objection = self._changed.get(one.origin, "")
         checked = [one for some in groups.values() for one in some if one.is_finished]
@@ -250,6 +250,13 @@ class Reuse:
         if not any(one.new_params or "parameters" in one.claim.labels.differences(one.run.labels) for one in refused):
             advice += f'; if the experiment is the same, pass version="{first.run.labels.versions[0]}"'
         return "\n".join(lines) + ("; " if len(lines) == 1 else "\n") + advice
+
+
+def _cause(result: pathlib.Path, difference: str) -> str:
+    """Words the objection of a replay."""
+    if keys := _engine.changed_inputs(str(result)):
+        return f"another file for {keys[0]}, which has changed since the run began"
+    return f"other code or data: repeating {result.name} {difference}"
 
 
 def _named(own: Labels, known: Sequence[Labels], taken: set[tuple[str, str]], has_version: bool) -> Labels:
