@@ -415,12 +415,12 @@ class Declared(unittest.TestCase):
     def test_a_sweep_launches_a_function_and_notices_another(self):
         def sweep(program):
             scenario, axes = {"topology": {"nodes": 2}, "cluster": CLUSTER}, {"script.options.rate": [0.125, 0.25]}
-            return consim.sweep(scenario, axes=axes, program=program, output_dir=folder)
+            return consim.sweep(scenario, axes=axes, program=program, output_dir=folder, resume=True)
 
         folder = self.enterContext(tempfile.TemporaryDirectory())
         for _ in range(2):
             self.assertEqual([one.evaluations.weight[0] for one in sweep(descend).results.values()], [0.75, 0.5])
-        with self.assertRaisesRegex(consim.InputError, "script.function"):
+        with self.assertRaisesRegex(consim.InputError, "the source of the program"):
             sweep(lambda rate: descend(2 * rate))
 
 

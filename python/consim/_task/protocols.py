@@ -235,6 +235,16 @@ class DownloadAttempt(Protocol):
     retry_after: str
 
 
+class SweepParts(Protocol):
+    """The custom code of a sweep: sweep.cpp."""
+
+    def __call__(self, arm: str, params: dict[str, Any], clients: int, /) -> tuple[Any, ...]:
+        """Returns the Task, the RuleInstances and the Labeler of a point."""
+
+    def decide(self) -> Mapping[str, tuple[Sequence[str], Sequence[str]]]:
+        """Returns the final labels of each output, and the params to omit."""
+
+
 class Callbacks(Protocol):
     """The argument `callbacks`: watcher.cpp. A row's method returns the reason to stop, or an empty string."""
 
