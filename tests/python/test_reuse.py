@@ -370,6 +370,7 @@ def test_a_version_overrules_everything_but_the_shapes():
 
 
 def test_another_machine_may_round_differently_but_not_train_differently():
+    """A relative change of 1e-4 in the penalty stands for rounding. Doubling it changes the loss by more than 2 %."""
     sweep("MU = 0.1" + PENALTY % "MU")
     with mock.patch.object(replay, "_installation", lambda: "another CPU"):
         with rewriting():
@@ -495,6 +496,8 @@ def test_a_dataset_keeps_no_samples_and_no_open_file():
 
 
 def test_one_value_in_a_million_counts_but_rounding_does_not():
+    """The tolerance is that of data. Rounding moves a sketch by about 1e-7, and 1 among 10⁶ values by 1e-3."""
+
     def sketched(array):
         return evidence.from_text(evidence.to_text({"x": evidence.of_arrays([array], 1e-5)}))["x"]
 

@@ -40,7 +40,7 @@ class Claim(NamedTuple):
 
     Attributes:
         output: Its result file.
-        labels: Those of the call's code and data.
+        labels: The labels of the call's code and data.
         params: Its params.
         arm: The arm whose code it runs, or "".
         title: The name of its arm in messages. A change in one run counts for all with this title.
@@ -210,7 +210,7 @@ class Reuse:
             if one.claim.output not in refused:
                 self._decided[one.claim.output] = Decision(self._kept(one), sorted(one.omitted))
             elif one.run.path != one.claim.output:
-                remove(one.run.path)
+                _remove_pilot(one.run.path)
         taken = {one.run.labels.names for one in found if one.claim.output in refused}
         kept = [one.labels for one in self._decided.values()]
         known = [one for one in dict.fromkeys([*kept, *(() if self._version else others)]) if one.names not in taken]
@@ -253,7 +253,7 @@ class Reuse:
 
 
 def _cause(result: pathlib.Path, difference: str) -> str:
-    """Words the objection of a replay."""
+    """Returns why a run is refused after its replay has differed."""
     if keys := _engine.changed_inputs(str(result)):
         return f"another file for {keys[0]}, which has changed since the run began"
     return f"other code or data: repeating {result.name} {difference}"
@@ -276,7 +276,7 @@ def _named(own: Labels, known: Sequence[Labels], taken: set[tuple[str, str]], ha
     return own._replace(model=model, rule=rule)
 
 
-def remove(pilot: pathlib.Path) -> None:
+def _remove_pilot(pilot: pathlib.Path) -> None:
     """Deletes a pilot with its checkpoints, since the engine never replaces that of another scenario."""
     for path in [*pilot.parent.glob(f"{glob.escape(pilot.name)}*.checkpoint"), pilot]:
         path.unlink(missing_ok=True)
