@@ -58,6 +58,9 @@ class ClientWorker final : public sim::LearnerWorker {
                            Row gradient) override {
     return worker_->loss_and_gradient(of_client(place), parameters, buffers, gradient);
   }
+  void after_next_read(const std::function<void()>& function) override {
+    worker_->after_next_read(function);
+  }
   sim::StepEffects effects() override { return worker_->effects(); }
   void half_gradient(BatchPlace place, ConstRow parameters, Row buffers, Row gradient) override {
     worker_->half_gradient(of_client(place), parameters, buffers, gradient);
@@ -144,6 +147,7 @@ class ClientLearner final : public sim::Learner {
   sim::ModelInputs inputs() const override { return learner_->inputs(); }
   int threads_per_gradient() const override { return learner_->threads_per_gradient(); }
   bool needs_calling_thread() const override { return learner_->needs_calling_thread(); }
+  bool reads_in_order() const override { return learner_->reads_in_order(); }
   std::int64_t worker_rows(int workers) const override { return learner_->worker_rows(workers); }
   sim::StepWork work() const override { return learner_->work(); }
   std::uint64_t fingerprint() const override { return learner_->fingerprint(); }

@@ -8,6 +8,7 @@
 
 #include "base/errors.h"
 #include "run/ending.h"
+#include "run/inputs/input_files.h"
 #include "run/inputs/stored_run.h"
 #include "run/notes/checked_range.h"
 #include "run/notes/fabric_notes.h"
@@ -135,6 +136,14 @@ void ScriptRun::note(const std::string& message) {
   notes += (notes.empty() ? "" : "\n") + text;
   writer().add_notes(notes_->for_writer());
   rewrite();
+}
+
+void ScriptRun::add_imports(const std::vector<std::string>& paths) {
+  std::string lines;
+  for (const std::string& path : paths)
+    if (imports_.insert(path).second) lines += import_fingerprint(path);
+  header_.attributes.input_files += lines;
+  if (!lines.empty()) rewrite();
 }
 
 void ScriptRun::rewrite() {

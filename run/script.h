@@ -20,6 +20,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -65,6 +66,8 @@ class ScriptRun final : public record::RowSink {
   void append(std::int64_t step, const Logged& logged);
   /// Reports a caveat, and rewrites the file to store it.
   void note(const std::string& message);
+  /// Records the files of the user's modules that a rank has imported (inputs/input_files.h).
+  void add_imports(const std::vector<std::string>& paths);
   /// Flushes if that is due. Returns why the file can't be written, if that is so.
   std::optional<std::string> check_output();
   /// Sets the peak of a rank's device memory. `close` warns if it exceeds the device's.
@@ -98,6 +101,7 @@ class ScriptRun final : public record::RowSink {
   std::optional<record::TensorBoardLog> board_;
   results::PhaseRow phase_{.algorithm = "script"};
   std::map<sim::NodeId, base::Bytes> peaks_;
+  std::set<std::string> imports_;
   base::Hash64 hash_;
   std::string reason_;
   std::chrono::steady_clock::time_point begin_ = std::chrono::steady_clock::now();

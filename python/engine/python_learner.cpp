@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <utility>
 #include <variant>
 
@@ -109,10 +110,12 @@ class PythonWorker final : public sim::LearnerWorker {
 
   void end_early_if(sim::IsStopped is_stopped) override { is_stopped_ = std::move(is_stopped); }
   void choose_model(const sim::ModelChoice& choice) override { choice_ = choice; }
+  void after_next_read(const std::function<void()>& function) override { after_read_ = function; }
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {
     while (learner_.samples().samples_in(place) == 0) --place.step;  // a rule may ask in any step
     const std::int64_t size = learner_.samples().samples_in(place);
+    if (mlp_ && after_read_) std::exchange(after_read_, {})();  // its samples are plain arrays
     if (mlp_)
       if (const auto loss = (*mlp_)(place, learner_.batch(place), parameters, gradient))
         return *loss;
@@ -178,6 +181,13 @@ class PythonWorker final : public sim::LearnerWorker {
     sim::Row updated_buffers = {};  ///< replaces `buffers` for a method that writes them
   };
 
+  // The function takes the executor's lock, whose holder may be waiting for the GIL.
+  nb::object take_after_read() const {
+    if (!after_read_) return nb::none();
+    return nb::cpp_function([function = std::exchange(after_read_, {})] { function(); },
+                            nb::call_guard<nb::gil_scoped_release>());
+  }
+
   template <class... Arguments>
   nb::object invoke_method(const HeldObject& method, const Rows& rows,
                            const Arguments&... arguments) const {
@@ -185,9 +195,9 @@ class PythonWorker final : public sim::LearnerWorker {
     const nb::object buffers = rows.buffers.size() > 0 ? array_of(rows.buffers) : updated.array();
     const nb::object choice = nb::make_tuple(choice_.node, choice_.client, choice_.steps,
                                              choice_.is_own, bytes_of(choice_.attributes));
-    nb::object result =
-        call(*method, nb::make_tuple(array_of(rows.parameters), buffers, out.array(), choice),
-             arguments...);
+    const nb::object arrays =
+        nb::make_tuple(array_of(rows.parameters), buffers, out.array(), choice, take_after_read());
+    nb::object result = call(*method, arrays, arguments...);
     out.commit();
     updated.commit();
     return result;
@@ -262,6 +272,7 @@ class PythonWorker final : public sim::LearnerWorker {
   HeldObject evaluate_all_;  ///< null on the CPU
   HeldObject translate_, metrics_, statistics_, sample_gradient_, hessian_product_;
   sim::IsStopped is_stopped_;
+  mutable std::function<void()> after_read_;  ///< for the next call
   sim::StepEffects effects_;
   sim::ModelChoice choice_;
 };

@@ -45,6 +45,7 @@ class PythonLearner final : public models::ModelLearner {
     return info_.device == "cpu" ? config().threads_per_gradient : 1;
   }
   bool needs_calling_thread() const override { return info_.needs_calling_thread; }
+  bool reads_in_order() const override { return info_.reads_in_order; }
   std::int64_t worker_rows(int workers) const override;
   sim::StepWork work() const override;
   void keep_counters() override;

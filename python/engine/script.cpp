@@ -138,6 +138,7 @@ void bind_output(nb::class_<ScriptRun>& type) {
           },
           "row"_a, "logged"_a)
       .def("note", &ScriptRun::note, "text"_a)
+      .def("add_imports", &ScriptRun::add_imports, "paths"_a)
       .def(
           "set_peak_memory",
           [](ScriptRun& run, int rank, std::int64_t peak) { run.set_peak_memory(rank, {peak}); },

@@ -185,6 +185,19 @@ InputFiles inputs_of(const Scenario& scenario, AddDataset add_dataset = add_data
   return files;
 }
 
+constexpr const char* kImportKey = "script.imports";
+
+InputFile imported(const std::string& path) { return {kImportKey, path, hash_of_bytes, path}; }
+
+InputFiles imports_in(const std::string& stored) {
+  const std::string prefix = imported("").label() + "/";
+  InputFiles files;
+  std::istringstream lines(stored);
+  for (std::string hash, label; std::getline(lines >> hash >> std::ws, label);)
+    if (label.starts_with(prefix)) files.push_back(imported(label.substr(prefix.size())));
+  return files;
+}
+
 std::string line_of(const InputFile& input) {
   const Fingerprint found = fingerprint_of(input);
   return found ? fmt::format("{:016x} {}\n", *found, input.label()) : "";
@@ -203,6 +216,8 @@ std::string input_fingerprints(const Scenario& scenario) { return lines_of(input
 std::string library_fingerprints(const Scenario& scenario, std::size_t phases) {
   return lines_of(libraries_of(scenario, phases));
 }
+
+std::string import_fingerprint(const std::string& path) { return line_of(imported(path)); }
 
 std::string model_fingerprint(const std::string& result) {
   const Fingerprint found = fingerprint_of({"workload.start_from", result, hash_of_model});
@@ -227,7 +242,9 @@ std::vector<Difference> changed_inputs(const std::string& stored, const Scenario
   std::vector<Difference> changed;
   if (stored.empty()) return changed;
   const auto is_stored = [&](const std::string& text) { return stored.contains(text); };
-  for (const InputFile& input : inputs_of(scenario))
+  InputFiles inputs = inputs_of(scenario);
+  inputs.append_range(imports_in(stored));
+  for (const InputFile& input : inputs)
     if (is_stored(" " + input.label() + "\n") && !is_stored(line_of(input)))
       changed.push_back({input.key, "another version of " + input.path, "the current one"});
   return changed;

@@ -296,14 +296,17 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
 
 void Evaluate::run(Store& store, Workspace& workspace) const {
   workspace.worker->choose_model(evaluation->choice);
-  for (std::int64_t p = part; p < part + count && !workspace.is_stopped(); ++p)
+  for (std::int64_t p = part; p < part + count && !workspace.is_stopped(); ++p) {
+    if (p + 1 == part + count) workspace.before_last_call();
     evaluation->scores(split)[static_cast<std::size_t>(p)] = workspace.worker->evaluate_weighted(
         split, p, evaluation->parameters, store.buffers_in(evaluation->buffers));
+  }
 }
 
 void Statistics::run(Store& store, Workspace& workspace) const {
   if (workspace.is_stopped()) return;
   workspace.worker->choose_model(evaluation->choice);
+  workspace.before_last_call();
   workspace.worker->statistics(
       part, evaluation->parameters,
       store.buffers_in(evaluation->statistics[static_cast<std::size_t>(part)]));
@@ -317,6 +320,7 @@ void SampleGradient::run(Store& store, Workspace& workspace) const {
   const Row buffers = store.buffers_in(evaluation->buffers);
   const Row out = evaluation->gradients[slot];
   std::ranges::copy(evaluation->direction, static_cast<std::byte*>(out.data()));
+  workspace.before_last_call();
   evaluation->gradient_samples[slot] = evaluation->direction.empty()
                                            ? worker.sample_gradient(part, x, buffers, out)
                                            : worker.hessian_product(part, x, buffers, out);
@@ -327,9 +331,11 @@ void EvaluateNode::run(Store& store, Workspace& workspace) const {
   workspace.worker->choose_model(
       {.node = model.node, .steps = std::int64_t{model.step} + 1, .attributes = *attributes});
   std::vector<WeightedScore> scores;
-  for (std::int64_t p = first_part; p < first_part + parts && !workspace.is_stopped(); ++p)
+  for (std::int64_t p = first_part; p < first_part + parts && !workspace.is_stopped(); ++p) {
+    if (p + 1 == first_part + parts) workspace.before_last_call();
     scores.push_back(
         workspace.worker->evaluate_weighted(Split::kLocalTest, p, store.row(model.row), buffers));
+  }
   if (!workspace.is_stopped()) *score = total(scores);
 }
 

@@ -289,6 +289,9 @@ class LearnerWorker {
   virtual void end_early_if(IsStopped) {}
   /// Selects the model for the following calls. The default is a copy of the initial model.
   virtual void choose_model(const ModelChoice&) {}
+  /// Sets a function that the next call invokes at most once, when it has read all its samples.
+  /// Requires Learner::reads_in_order().
+  virtual void after_next_read(const std::function<void()>&) {}
   /// Writes the gradient of the mini-batch's mean loss, updates `buffers`, and returns the loss. It
   /// does not modify the parameters, and leaves weight decay to the optimizer.
   virtual double loss_and_gradient(BatchPlace place, ConstRow parameters, Row buffers,
@@ -431,6 +434,9 @@ class Learner {
   /// Whether a single worker, on the thread that executes the run, has to compute everything. A
   /// model whose steps have side effects needs this.
   virtual bool needs_calling_thread() const { return false; }
+  /// Whether tasks have to read their samples one after another, in issue order. A dataset that
+  /// remembers what was read needs this, such as one whose vocabulary grows.
+  virtual bool reads_in_order() const { return false; }
 };
 
 }  // namespace consim::sim

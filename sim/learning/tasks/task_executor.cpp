@@ -91,6 +91,10 @@ TaskRef Executor::submit(TensorTask&& work, std::span<const TaskRef> after) {
       tasks_[ref.index].dependents.push_back(&task);
       ++task.blockers;
     }
+  if (runner_.takes_turns(task.work)) {
+    if (!turns_.empty()) ++task.blockers;
+    turns_.push_back(&task);
+  }
   ++pending_;
   if (std::holds_alternative<ColumnTask>(task.work) && !runner_.takes_batches())
     waiting_columns_.push_back(&task);
@@ -115,7 +119,18 @@ void Executor::unblock(Task& task) {
   wake();
 }
 
+void Executor::end_turn() {
+  const Lock guard = lock();
+  pass_turn();
+}
+
+void Executor::pass_turn() {
+  turns_.pop_front();
+  if (!turns_.empty()) unblock(*turns_.front());
+}
+
 void Executor::finish(Task& task) {
+  if (!turns_.empty() && turns_.front() == &task) pass_turn();
   runner_.finished(task.work);
   // make_group has already removed the dependents in the same group.
   for (Task* dependent : task.dependents) unblock(*dependent);

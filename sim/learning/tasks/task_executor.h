@@ -13,6 +13,10 @@
 // Row tasks with the same host run one at a time. A thread passes over a task whose host is busy,
 // instead of waiting for it while another host is idle.
 //
+// Tasks that take turns start in issue order, each when the one before has finished or has called
+// `end_turn`. What they do until then therefore happens in the same order with any number of
+// threads.
+//
 // A runner may instead take batches, on a single thread. It then gets all ready tasks that belong
 // to no cohort; if there are none, it gets the ready tasks of the earliest task's cohort.
 //
@@ -59,6 +63,8 @@ class TaskRunner {
   virtual bool is_assistant(int) const { return false; }
   /// Returns the number of the only process that can compute this row task, or −1.
   virtual int host_of(const TensorTask&) const { return -1; }
+  /// Whether this row task takes turns with the others of its kind.
+  virtual bool takes_turns(const TensorTask&) const { return false; }
   /// Runs a row task on thread `thread` (0, …, threads − 1; 0 is the submitting thread). Called
   /// without holding a lock.
   virtual void run_row(const RowTask& task, int thread) = 0;
@@ -97,6 +103,10 @@ class Executor {
   bool is_pending(TaskRef ref) const {
     return ref.sequence != 0 && tasks_[ref.index].sequence == ref.sequence;
   }
+
+  /// Lets the next task that takes turns start. Only the running task whose turn it is may call it,
+  /// once and without the lock.
+  void end_turn();
 
   /// Runs tasks, or waits for other threads, until `done()` is true or no task is pending. Requires
   /// the lock, which is also held when `done` is called and on return.
@@ -140,6 +150,7 @@ class Executor {
   Group collect_group();
   std::int64_t block_width(std::size_t tasks) const;
   void unblock(Task& task);
+  void pass_turn();
   void wake();
   void finish(Task& task);
   template <class Work>
@@ -162,6 +173,7 @@ class Executor {
   std::list<Group> groups_;             ///< running groups; a list, since threads hold references
   std::map<int, std::vector<Task*>> cohorts_;  ///< ready tasks for batches, the earliest first
   std::map<int, Host> hosts_;
+  std::deque<Task*> turns_;  ///< the task whose turn it is, and those that wait for theirs
   std::uint64_t next_sequence_ = 1;
   std::size_t pending_ = 0;
   std::size_t rows_since_group_ = 0;  ///< row tasks started since the last group was formed

@@ -51,6 +51,12 @@ struct Workspace {
   IsStopped is_stopped = never_stopped;  ///< ends evaluations early
   /// Scratch memory for buffers. Tasks take model-sized memory from RowPool::temporary.
   std::vector<std::byte> other_buffers = {};
+  std::function<void()> end_turn = {};  ///< null unless tasks take turns (task_executor.h)
+
+  /// Declares that the worker's next call is the task's last, so later tasks may read after it has.
+  void before_last_call() const {
+    if (end_turn) worker->after_next_read(end_turn);
+  }
 };
 
 /// Describes the gradient of one node's mini-batch at `point`, and what to measure about it.

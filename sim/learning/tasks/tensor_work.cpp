@@ -39,10 +39,13 @@ TensorWork::TensorWork(const Learner& what, const Threads& threads, const Storag
       store(what, storage),
       backend_(what.make_backend(store, for_threads(options, threads))),
       own_threads_(backend_ ? 1 : threads.own),
+      reads_in_order_(!backend_ && what.reads_in_order()),
       workspaces_(workspaces(what, backend_ ? Threads(1, {}, is_stopped) : threads)),
       executor_(backend_ ? 1 : static_cast<int>(workspaces_.size()) + assistants(store, threads),
                 *this, store.dimension, size_of(store.scalar), store.saves_memory) {
   store.pool.set_mirror(device());
+  if (reads_in_order_)
+    for (Workspace& workspace : workspaces_) workspace.end_turn = [this] { executor_.end_turn(); };
 }
 
 // A task holds no reference to its output. All other references outlive it.
@@ -66,6 +69,11 @@ int TensorWork::host_of(const TensorTask& task) const {
   if (const NodeGradient* gradient = gradient_of(task)) return gradient->node % hosts;
   const auto* update = std::get_if<StepAlongMatrices>(std::get_if<RowTask>(&task));
   return update != nullptr && store.optimizers ? update->node % hosts : -1;
+}
+
+bool TensorWork::takes_turns(const TensorTask& task) const {
+  const auto* row = std::get_if<RowTask>(&task);
+  return reads_in_order_ && row != nullptr && is_for_worker(*row);
 }
 
 void TensorWork::run_row(const RowTask& task, int thread) {

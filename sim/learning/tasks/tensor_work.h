@@ -82,6 +82,7 @@ class TensorWork final : private TaskRunner {
   }
   bool is_assistant(int thread) const override { return thread >= threads(); }
   int host_of(const TensorTask& task) const override;
+  bool takes_turns(const TensorTask& task) const override;
   void run_row(const RowTask& task, int thread) override;
   void run_columns(const ColumnTask& task, ColumnRange columns) override;
   void finished(const TensorTask& task) override;
@@ -91,6 +92,7 @@ class TensorWork final : private TaskRunner {
 
   std::shared_ptr<Backend> backend_;  ///< may be null
   int own_threads_;
+  bool reads_in_order_;                ///< a backend's single thread has one order anyway
   std::vector<Workspace> workspaces_;  ///< by thread: local ones, then remote ones
   Executor executor_;                  ///< last member, so that its threads are joined first
 };

@@ -57,6 +57,7 @@ template <class T>
 void take_gradient(const NodeGradient& task, Store& store, Workspace& workspace, Row out) {
   const auto place = static_cast<std::size_t>(task.node);
   workspace.worker->choose_model({.node = task.node, .is_own = true});
+  if (!task.probes) workspace.before_last_call();
   task.moments->loss[place] += workspace.worker->loss_and_gradient(
       {task.node, task.batch}, store.row(task.point), store.buffers(task.node), out);
   if (!store.effects.empty()) {

@@ -55,6 +55,50 @@ struct Boom : std::runtime_error {
 
 }  // namespace
 
+// Every third task waits for a column task, so later ones are ready before it. With several
+// threads, an even task ends its turn and then waits for the next one to start. An odd one just
+// finishes.
+BOOST_AUTO_TEST_CASE(tasks_that_take_turns_start_in_issue_order_and_overlap_after_their_turn) {
+  struct Turns final : sim::TaskRunner {
+    bool takes_turns(const sim::TensorTask& task) const override {
+      return gradient_of(task) != nullptr;
+    }
+    void run_row(const sim::RowTask& task, int) override {
+      const int id = std::get<sim::LocalStep>(task).gradient.node;
+      std::unique_lock lock(mutex);
+      started.push_back(id);
+      lock.unlock();
+      changed.notify_all();
+      if (id % 2 == 1) return;
+      executor->end_turn();
+      lock.lock();
+      changed.wait(lock, [&] { return !overlaps || started.back() > id; });
+    }
+    void run_columns(const sim::ColumnTask&, sim::ColumnRange) override {}
+    void finished(const sim::TensorTask&) override {}
+    sim::Executor* executor = nullptr;
+    bool overlaps = false;
+    std::mutex mutex;
+    std::condition_variable changed;
+    std::vector<int> started;
+  };
+  for (const int threads : {1, 2, 5}) {
+    Turns turns;
+    sim::Executor executor(threads, turns, 10, kBytes);
+    turns.executor = &executor;
+    turns.overlaps = threads > 1;
+    std::vector<int> issued;
+    auto lock = executor.lock();
+    for (int id = 0; id < 200; ++id) {
+      const sim::TaskRef after = id % 3 == 0 ? executor.submit(column(id), {}) : sim::TaskRef{};
+      executor.submit(row(id), std::span(&after, 1));
+      issued.push_back(id);
+    }
+    executor.help_until(lock, [] { return false; });
+    BOOST_TEST(turns.started == issued);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(one_thread_runs_row_tasks_in_issue_order_when_it_waits) {
   Log log;
   sim::Executor executor(1, log, 10, kBytes);
