@@ -10,6 +10,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from consim._torch import compat
 from consim.launcher._hardware import generators, placement
 from consim.launcher._hardware.placement import HOST, running
 from consim.launcher._internals import dispatcher, gpu
@@ -104,7 +105,7 @@ class Devices(torch.overrides.TorchFunctionMode):
     def _create(self, function: Any, args: Any, kwargs: Any) -> Any:
         place = self.place_of(device := kwargs.get("device"))
         # PyTorch passes the real device to the operators that a dispatch mode sees.
-        if place is None or (place == HOST and (not self.uses_cuda or gpu.is_operator(function))):
+        if place is None or (place == HOST and (not self.uses_cuda or isinstance(function, compat.Operator))):
             return self._run(function, args, kwargs) if self.uses_cuda else function(*args, **kwargs)
         kwargs = {**kwargs, "device": self.actual(device)}
         if function in _FROM_DATA and args and isinstance(args[0], Tensor):
@@ -300,7 +301,7 @@ class OnCpu(Devices):
         if isinstance(result, (Tensor, list, tuple)):
             with without_function_modes():
                 # A dispatch mode also passes on the operators of C++ code, such as those that make DDP's buckets.
-                placement.inherit(result, arguments, settles=not gpu.is_operator(function))
+                placement.inherit(result, arguments, settles=not isinstance(function, compat.Operator))
         return result
 
     def _create(self, function: Any, args: Any, kwargs: Any) -> Any:

@@ -12,7 +12,6 @@ from torch.utils._python_dispatch import _disable_current_modes
 
 from consim.launcher._internals.patching import wrap
 
-has_memory = torch._C._has_storage
 without_dispatch_modes = _disable_current_modes
 without_function_modes = torch._C.DisableTorchFunction
 _of_thread = threading.local()

@@ -46,10 +46,6 @@ def with_lengths() -> list[Any]:
     return [torch._pack_padded_sequence, torch._pad_packed_sequence]
 
 
-def is_operator(function: Any) -> bool:
-    return isinstance(function, torch._ops.OpOverload)
-
-
 def is_custom_operator(function: Any) -> bool:
     """Whether a library or the program has defined this operator, whose kernel may call any of PyTorch's."""
     if not isinstance(function, (torch._ops.OpOverload, torch._ops.OpOverloadPacket)):

@@ -50,12 +50,6 @@ def scalar_divisors(node: Any) -> list[float]:
     return divisors
 
 
-def node_number() -> int:
-    """Returns the number of the autograd node that is running, or −1."""
-    node = torch._C._current_autograd_node()
-    return -1 if node is None else int(node._sequence_nr())
-
-
 def is_preparing_pipeline() -> bool:
     """Whether a pipeline stage is running trial passes, on uninitialized tensors, to learn their shapes."""
     if "torch.distributed.pipelining" not in sys.modules:

@@ -16,7 +16,7 @@ from consim._cost import unwritten
 from consim._torch import compat
 from consim.launcher import sketch
 from consim.launcher._coordinator.table import Measure
-from consim.launcher._internals import dispatcher, training
+from consim.launcher._internals import training
 from consim.launcher.replicas import Evidence
 from consim.launcher.wire import Block
 
@@ -120,7 +120,7 @@ def without_placeholders(parameters: list[Tensor], leaves: dict[int, Tensor]) ->
 
 def has_values(tensor: Tensor) -> bool:
     """Whether a tensor's elements can be read. Libraries that shard a model empty its parameters between uses."""
-    is_plain = tensor.layout == torch.strided and not tensor.is_meta and dispatcher.has_memory(tensor)
+    is_plain = tensor.layout == torch.strided and not tensor.is_meta and compat.has_storage(tensor)
     return is_plain and tensor.numel() > 0 and tensor.untyped_storage().data_ptr() != 0
 
 

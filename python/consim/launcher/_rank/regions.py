@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 import torch
 
+from consim._torch import compat
 from consim.launcher._internals import training
 
 _KEPT_BOUNDS = 1 << 16  # far more than the forward passes that can await their backward passes
@@ -45,7 +46,8 @@ class Regions:
     def is_active(self) -> bool:
         if self._depth.value:
             return True
-        return bool(self._bounds) and bisect.bisect(self._bounds, training.node_number()) % 2 == 1
+        node = compat.running_node() if self._bounds else None
+        return node is not None and bisect.bisect(self._bounds, node) % 2 == 1
 
     def _add_nodes_since(self, first: int) -> None:
         last, bounds = training.next_node_number(), self._bounds
