@@ -51,7 +51,7 @@ class Devices(torch.overrides.TorchFunctionMode):
         """Requires `uses_cuda` and disabled function modes."""
         raise NotImplementedError
 
-    def _is_on_gpu(self, tensor: Tensor) -> bool:
+    def _place_of_tensor(self, tensor: Tensor) -> int | None:
         raise NotImplementedError
 
     def _settled(self, result: Tensor, place: int, is_borrowed: bool = False) -> Tensor:
@@ -142,8 +142,8 @@ class Devices(torch.overrides.TorchFunctionMode):
             return device, *function(*args, **kwargs)[1:]
         return function(*[f"cuda:{one}" if type(one) is int else one for one in args], **kwargs)
 
-    def _place_of_tensor(self, tensor: Tensor) -> int | None:
-        return self.current if self._is_on_gpu(tensor) else None if tensor.is_meta else HOST
+    def _is_on_gpu(self, tensor: Tensor) -> bool:
+        return self._place_of_tensor(tensor) not in (None, HOST)
 
     def _move(self, place: int | None, tensor: Tensor, move: Callable[[], Tensor], is_blocking: bool = True) -> Tensor:
         """Times the move if it copies between the host and the GPU."""
@@ -215,8 +215,8 @@ class OnGpu(Devices):
     def is_on_host(self, tensor: Tensor) -> bool:
         return tensor.is_cpu
 
-    def _is_on_gpu(self, tensor: Tensor) -> bool:
-        return tensor.is_cuda
+    def _place_of_tensor(self, tensor: Tensor) -> int | None:
+        return self.current if tensor.is_cuda else None if tensor.is_meta else HOST
 
     def _restored(self, storage: Any, place: int) -> Any:
         return storage if place == HOST else storage.cuda(self.own)
@@ -278,9 +278,6 @@ class OnCpu(Devices):
 
     def is_on_host(self, tensor: Tensor) -> bool:
         return placement.is_on_host(tensor)
-
-    def _is_on_gpu(self, tensor: Tensor) -> bool:
-        return self._place_of_tensor(tensor) not in (None, HOST)
 
     def _drawing_on_gpu(self, function: Any) -> Any:
         return functools.partial(self.generator.call, function)

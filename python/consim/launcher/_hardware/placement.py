@@ -38,31 +38,28 @@ class Call:
         return self._place
 
 
-class _Unseen(threading.local):
-    place = HOST
-
-
 class _Running(threading.local):
     call: Call | None = None
+    unseen = HOST  # the place of the tensors that appear unseen
 
 
-_unseen, running = _Unseen(), _Running()
+running = _Running()
 
 
 @contextlib.contextmanager
 def unseen_on(place: int) -> Iterator[None]:
     """Surrounds a backward pass."""
-    before, _unseen.place = _unseen.place, place
+    before, running.unseen = running.unseen, place
     try:
         yield
     finally:
-        _unseen.place = before
+        running.unseen = before
 
 
 def of(tensor: Tensor, settles: bool = True) -> int:
     """Returns a tensor's place. Unless it `settles` there, an unseen tensor may still turn out to be on a GPU."""
     attributes = vars(gpu.memory_of(tensor)[0])
-    place: int = attributes.get(_PLACE, _unseen.place)
+    place: int = attributes.get(_PLACE, running.unseen)
     if settles or place != HOST:
         attributes[_PLACE] = place
     return place
@@ -105,7 +102,7 @@ def inherit(result: Any, arguments: Sequence[Any], settles: bool) -> None:
     if new := _new_memory([result]):
         place = of_all(arguments, settles)  # first, since the result may be a view of an argument
         # In a backward pass from a GPU, a tensor is on the host only if it was put there, so its results are too.
-        if settles or place != HOST or (_unseen.place != HOST and arguments and isinstance(arguments[0], Tensor)):
+        if settles or place != HOST or (running.unseen != HOST and arguments and isinstance(arguments[0], Tensor)):
             for one in new:
                 vars(one).setdefault(_PLACE, place)
 

@@ -29,6 +29,9 @@ is_done = Future.done
 
 
 class Work(dist.Work):
+    def synchronize(self) -> None:
+        self.wait()
+
     def _source_rank(self) -> int:
         return int(self.source_rank())
 
@@ -47,9 +50,6 @@ class _Batch(Work):
 
     def is_completed(self) -> bool:
         return all(work.is_completed() for work in self._works)
-
-    def synchronize(self) -> None:
-        self.wait()
 
     def get_future(self) -> Any:
         futures = [work.get_future() for work in self._works]

@@ -6,7 +6,7 @@ import contextlib
 import itertools
 import os
 import time
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from typing import TYPE_CHECKING, Any, NoReturn
 
 import torch
@@ -63,19 +63,16 @@ class Rank:
         if computed or name in ("wait", "wait_for_any", "charge", "sleep"):
             self._is_time_current, self._busy_wait = False, 0.0
             self._polled.clear()
-        self.is_calling = True  # the coordinator may hold the rank back
-        try:
-            wire.send(self.connection, (computed, name, arguments))
-        except ConnectionError:
-            _leave()
-        finally:
-            self.is_calling = False
+        self._call(wire.send, (computed, name, arguments))
 
     def ask(self, name: str, *arguments: Any) -> Any:
         self.tell(name, *arguments)
-        self.is_calling = True
+        return self._call(wire.receive)[0]
+
+    def _call(self, transfer: Callable[..., Any], *message: Any) -> Any:
+        self.is_calling = True  # the coordinator may hold the rank back
         try:
-            return wire.receive(self.connection)[0]
+            return transfer(self.connection, *message)
         except ConnectionError:
             _leave()
         finally:
@@ -308,9 +305,6 @@ class Work(c10d.Work):
                 self._rank.pending[self.caller.request] = self
                 training.before_end_of_backward(self.wait)  # DDP then waits in C++, unseen
         return self.future
-
-    def synchronize(self) -> None:
-        self.wait()
 
     def result(self) -> list[torch.Tensor]:
         self.wait()
