@@ -104,7 +104,7 @@ class Optimizer:
         recipe = self._recipe
         if recipe.takes_rate and recipe.scheduler is None:
             return []
-        with recipe.example_of(self._replicas, self._rate) as (_, optimizers):
+        with recipe.example_of(self._replicas, self._rate) as optimizers:
             self._unscheduled = [{**group, "params": None} for group in groups_of(optimizers)]
             self._first_rates = [group.get("lr") for group in self._unscheduled]
             if recipe.scheduler:
@@ -181,7 +181,7 @@ class Optimizer:
         self._findings.note(f"optimizer: it runs on the CPU, with a copy of the model's parameters, since {cause}")
 
     def _rates_for(self, rate: float) -> list[Any]:
-        with self._recipe.example_of(self._replicas, rate) as (_, optimizers):
+        with self._recipe.example_of(self._replicas, rate) as optimizers:
             return [group.get("lr") for group in groups_of(optimizers)]
 
     def _make(self, replica: Replica, rows: Rows) -> Own:

@@ -62,18 +62,18 @@ class Recipe:
     def describe(self, rate: float) -> tuple[str, float]:
         """Returns the name of the optimizer and its learning rate, for the scenario."""
         if rate not in self._described:
-            with self.example(rate) as (_, optimizers):
+            with self._example(rate) as optimizers:
                 first = rate_of(optimizers[0].param_groups[0])
             name = " + ".join(type(one).__name__ for one in optimizers)
             self._described[rate] = name, 0.0 if math.isnan(first) else first
         return self._described[rate]
 
     @contextlib.contextmanager
-    def example(self, rate: float) -> Iterator[tuple[Replica, list[Any]]]:
+    def _example(self, rate: float) -> Iterator[list[Any]]:
         """Yields node 0's optimizers for a replica of their own."""
         if is_meta(self.model):
             with skeleton(self.model, self._loss, self.params) as replica:
-                yield replica, self.make(replica, replica.model, rate)
+                yield self.make(replica, replica.model, rate)
             return
         with torch.inference_mode(False):
             replicas = Replicas(self.model, self._loss, torch.device("cpu"), Findings(), self.params, self.optimizer)
@@ -81,12 +81,12 @@ class Recipe:
                 yield found
 
     @contextlib.contextmanager
-    def example_of(self, replicas: Replicas, rate: float) -> Iterator[tuple[Replica, list[Any]]]:
+    def example_of(self, replicas: Replicas, rate: float) -> Iterator[list[Any]]:
         with torch.inference_mode(False), (replica := replicas.make()).active(), torch_state.seeded(0):
             replica.parameters.values()  # binds them to a row
             replica.context._place = 0, 0, 0
             replica.keeps_row = replica.context._is_trial = True
-            yield replica, self.make(replica, replica.model, rate)
+            yield self.make(replica, replica.model, rate)
 
     def make(self, replica: Replica, model: nn.Module, rate: float) -> list[Any]:
         """Calls the function with the model of an active replica, or with a skeleton of it."""
