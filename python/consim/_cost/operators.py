@@ -70,13 +70,6 @@ class Counter(compat.DispatchMode):
         has_autocast: Whether the program chooses the precision of each operator itself.
     """
 
-    supports_higher_order_operators = True
-
-    @classmethod
-    def _should_skip_dynamo(cls) -> bool:
-        """Returns False. Otherwise newer PyTorch spends seconds importing its compiler for __torch_dispatch__."""
-        return False
-
     def __init__(self, model: nn.Module, has_autocast: bool = False) -> None:
         super().__init__()
         self.has_autocast = has_autocast

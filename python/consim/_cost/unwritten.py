@@ -92,12 +92,6 @@ class Unwritten(compat.DispatchMode):
         on_decision: Called when the program reads a skipped integer or Boolean, which may change what it does.
     """
 
-    supports_higher_order_operators = True
-
-    @classmethod
-    def _should_skip_dynamo(cls) -> bool:
-        return False
-
     def __init__(self, on_decision: Callable[[], None]) -> None:
         super().__init__()
         self.on_decision = on_decision

@@ -26,7 +26,7 @@ HAS_GRADIENT_HOOKS = hasattr(Tensor, "register_post_accumulate_grad_hook")
 try:
     from torch.utils import _python_dispatch
 
-    DispatchMode = _python_dispatch.TorchDispatchMode
+    _DispatchMode = _python_dispatch.TorchDispatchMode
     Operator = torch._ops.OpOverload
     dispatch_modes = _python_dispatch._get_current_dispatch_mode_stack
     has_storage = torch._C._has_storage
@@ -43,6 +43,15 @@ _TENSOR_HOOKS = ("_backward_hooks", "_post_accumulate_grad_hooks")[: 1 + HAS_GRA
 _sequence_number: Any = getattr(torch.autograd, "_get_sequence_nr", None)
 _current_node: Any = getattr(torch._C, "_current_autograd_node", None)
 NUMBERS_AUTOGRAD_NODES = _sequence_number is not None and VERSION >= (2, 2)
+
+
+class DispatchMode(_DispatchMode):
+    supports_higher_order_operators = True
+
+    @classmethod
+    def _should_skip_dynamo(cls) -> bool:
+        """Returns False. Otherwise newer PyTorch spends seconds importing its compiler for __torch_dispatch__."""
+        return False
 
 
 def _require_names() -> None:
