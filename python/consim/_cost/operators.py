@@ -346,9 +346,10 @@ def _shape(tensor: Tensor) -> Shape:
     return list(tensor.shape), elements, int(min(elements * element_size, _memory(tensor)[1]))
 
 
-def tensors_in(values: Any) -> Iterator[Tensor]:
+def tensors_in(values: Any, kind: Any = Tensor) -> Iterator[Tensor]:
+    """Yields the tensors within nested lists, or the instances of a class that stands for them."""
     for value in values:
-        if isinstance(value, Tensor):
+        if isinstance(value, kind):
             yield value
         elif isinstance(value, (tuple, list)):
-            yield from tensors_in(value)
+            yield from tensors_in(value, kind)

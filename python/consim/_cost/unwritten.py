@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 import torch
 from torch import Tensor
 
+from consim._cost.operators import tensors_in
 from consim._torch import compat
 
 LARGE = 1 << 16  # elements
@@ -110,7 +111,7 @@ class Unwritten(compat.DispatchMode):
         if is_operator and _moves_no_data(function):
             return function(*args, **kwargs)
         with compat.without_function_modes():
-            inputs = _flat((*args, *kwargs.values()), Tensor)
+            inputs = list(tensors_in((*args, *kwargs.values())))
             if not is_operator or not all(one.layout == torch.strided and not one.is_nested for one in inputs):
                 return self._run_anyway(function, args, kwargs, inputs)
             return self._run(function, args, kwargs, inputs)
@@ -140,7 +141,7 @@ class Unwritten(compat.DispatchMode):
             if is_unknown and not isinstance(error, NotImplementedError):
                 raise
             return self._run_anyway(function, args, kwargs, inputs)
-        if not (is_skipped or any(map(is_large, _flat([forms], Form)))):
+        if not (is_skipped or any(map(is_large, tensors_in([forms], Form)))):
             return function(*args, **kwargs)
         for tensor in written:
             skip_write(tensor)
@@ -160,7 +161,7 @@ class Unwritten(compat.DispatchMode):
                 "one, or use another operator"
             )
         result = function(*args, **kwargs)
-        for tensor in _flat([result], Tensor):
+        for tensor in tensors_in([result]):
             skip_write(tensor)
         return result
 
@@ -208,7 +209,7 @@ def forms_on(device: str, function: Any, args: Any, kwargs: Any) -> Any:
     named = {name: _mapped(value, Tensor, empty) for name, value in kwargs.items() if name != "pin_memory"}
     if any(one.name == "device" and one.kwarg_only for one in function._schema.arguments):
         named["device"] = torch.device(device)
-    inputs = [compat.storage_of(one) for one in _flat(given, Tensor)]
+    inputs = [compat.storage_of(one) for one in tensors_in(given)]
 
     def form_of(output: Tensor) -> Form:
         places = ((i, int(output.storage_offset())) for i, x in enumerate(inputs) if x is compat.storage_of(output))
@@ -244,7 +245,7 @@ def _results(function: Any, args: Any, kwargs: Any, forms: Any, allocate: Callab
     def output(form: Form) -> Tensor:
         if form.within is None:
             return allocate(form)
-        skip_write(base := _flat(args, Tensor)[form.within[0]])
+        skip_write(base := list(tensors_in(args))[form.within[0]])
         return base.as_strided(form.shape, form.strides, base.storage_offset() + form.within[1])
 
     schema, results = function._schema, []
@@ -262,17 +263,6 @@ def _mapped(value: Any, kind: type, change: Callable[[Any], Any]) -> Any:
     if isinstance(value, kind):
         return change(value)
     return [_mapped(one, kind, change) for one in value] if isinstance(value, (list, tuple)) else value
-
-
-def _flat(values: Any, kind: type) -> list[Any]:
-    """Returns the instances of a class within nested lists."""
-    found = []
-    for value in values:
-        if isinstance(value, kind):
-            found.append(value)
-        elif isinstance(value, (list, tuple)):
-            found += _flat(value, kind)
-    return found
 
 
 def _key(values: Iterable[Any], has_any_factor: bool) -> Hashable:
