@@ -5,14 +5,15 @@ from __future__ import annotations
 import enum
 import inspect
 from collections.abc import Callable, Iterator
-from typing import Any, Protocol
+from typing import Any
 
 import torch
 from torch import nn
 
 from consim import _engine
 from consim._state import reach
-from consim.context import Context, keyword
+from consim._state.replica import Replica
+from consim.context import keyword
 from consim.rule import _meant_hook
 
 START, END = "on_round_start", "on_round_end"
@@ -39,21 +40,13 @@ def reject_change(fate: Edge) -> None:
     raise _engine.InputError(_OVERWRITTEN if fate is Edge.OVERWRITTEN else _UNSENT)
 
 
-class Parts(Protocol):
-    """The parts of a replica that the hooks need."""
-
-    model: nn.Module
-    loss: Any
-    context: Context
-
-
-def call(replica: Parts, name: str) -> None:
+def call(replica: Replica, name: str) -> None:
     with torch.no_grad():
         for hook in list(methods(replica, name)):
             hook(**keyword(hook, 0, value=replica.context))
 
 
-def exist(replica: Parts) -> bool:
+def exist(replica: Replica) -> bool:
     """Returns whether there is a hook. Raises InputError for a method that looks like one, but isn't called."""
     found = [(name, one) for name in (START, END) for one in methods(replica, name)]
     for name in (name for name, one in found if not keyword(one, 0)):
@@ -68,11 +61,11 @@ def exist(replica: Parts) -> bool:
     return bool(found)
 
 
-def _roots(replica: Parts) -> list[nn.Module]:
+def _roots(replica: Replica) -> list[nn.Module]:
     return [one for one in (replica.model, reach.loss_module(replica.loss)) if one is not None]
 
 
-def methods(replica: Parts, name: str) -> Iterator[Callable[..., Any]]:
+def methods(replica: Replica, name: str) -> Iterator[Callable[..., Any]]:
     """Only the outermost modules with hooks count, so that a model's copy of itself doesn't."""
     pending = _roots(replica)
     seen = set(map(id, pending))
