@@ -159,7 +159,7 @@ def _diagnosis(cause: object) -> tuple[str, bool]:
     text = str(cause) or type(cause).__name__
     if isinstance(cause, ssl.SSLCertVerificationError):
         return f"{text}; SSL_CERT_FILE can name the certificates to trust", False
-    of_connection = ConnectionError, TimeoutError, socket.timeout, socket.gaierror, ssl.SSLError
+    of_connection = ConnectionError, TimeoutError, socket.gaierror, ssl.SSLError
     is_cut = isinstance(cause, (*of_connection, http.client.IncompleteRead, http.client.BadStatusLine))
     return text, is_cut or getattr(cause, "errno", 0) in (errno.ENETDOWN, errno.ENETUNREACH, errno.EHOSTUNREACH)
 

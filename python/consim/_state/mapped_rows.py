@@ -46,7 +46,7 @@ def place_of(row: Any) -> Place | None:
 def received(place: Place, size: int) -> Iterator[numpy.ndarray]:
     """In a worker process, yields a row of the engine. Writes to it are shared."""
     assert _received is not None
-    row = _mapped(place, size, mmap.MAP_SHARED | getattr(mmap, "MAP_POPULATE", 0))
+    row = _mapped(place, size, mmap.MAP_SHARED | mmap.MAP_POPULATE)
     _received[row.ctypes.data] = place
     try:
         yield row
