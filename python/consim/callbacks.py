@@ -242,7 +242,7 @@ def check_callbacks(callbacks: Any) -> None:
             )
 
 
-class Dispatcher:
+class Dispatcher(contextlib.AbstractContextManager["Dispatcher"]):
     """Calls the callbacks of one run: python/engine/watcher.h. The row methods return the reason to stop, or "".
 
     Leaving its `with` block reports `status` to the callbacks."""
@@ -268,9 +268,6 @@ class Dispatcher:
         self.wants_nodes = any("nodes" in names for names in self._options)
         self.status, self._has_started, self._reason = Status.FAILED.value, False, ""
         self.stop_step = math.inf  # the step in which a callback has asked to stop
-
-    def __enter__(self) -> None:
-        pass
 
     def __exit__(self, kind: Any, *error: object) -> None:
         is_interrupted = kind is KeyboardInterrupt or (kind is not None and _engine.signal_is_pending())

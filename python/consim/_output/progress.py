@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import sys
 from typing import Any
 
 
-class Bar:
+class Bar(contextlib.AbstractContextManager["Bar"]):
     """Shows the progress of a run or a sweep. Each pilot run gets its own bar."""
 
     def __init__(self, wanted: bool, **style: Any) -> None:
@@ -26,9 +27,6 @@ class Bar:
     def close(self) -> None:
         if self.bar is not None:
             self.bar.close()
-
-    def __enter__(self) -> Bar:
-        return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
