@@ -9,14 +9,8 @@ import torch
 from torch import Tensor
 from torch.nn import attention
 
-from consim.launcher._internals.patching import wrap_everywhere
 
-
-def install() -> None:
-    wrap_everywhere(torch.nn.functional, "scaled_dot_product_attention", _attend)
-
-
-def _attend(original: Callable[..., Tensor], *args: Any, **kwargs: Any) -> Tensor:
+def attend(original: Callable[..., Tensor], *args: Any, **kwargs: Any) -> Tensor:
     cuda: Any = torch.backends.cuda
     if cuda.math_sdp_enabled() or not (
         cuda.flash_sdp_enabled() or cuda.cudnn_sdp_enabled() or cuda.mem_efficient_sdp_enabled()

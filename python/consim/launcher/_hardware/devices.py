@@ -75,7 +75,7 @@ class Devices(torch.overrides.TorchFunctionMode):
         kind, _, index = str(device).partition(":")
         return HOST if kind == "cpu" else int(index or self.current) if kind == "cuda" else None
 
-    def index_of(self, device: Any) -> int:
+    def index_of(self, device: Any = None) -> int:
         """Returns the index that a function of `torch.cuda` reads from its argument."""
         index = getattr(device, "idx", device)  # of a `torch.cuda.device`
         index = index if index is None or isinstance(index, int) else torch.device(index).index

@@ -126,16 +126,14 @@ class Machine:
             self._read_sensor()
 
     def _answers(self) -> dict[tuple[Any, str], Callable[..., Any]]:
-        cuda, accelerator = torch.cuda, torch.accelerator
+        cuda, accelerator, index_of = torch.cuda, torch.accelerator, self._devices.index_of
         return {
             **dict.fromkeys([(cuda, "is_available"), (accelerator, "is_available")], lambda: True),
             **dict.fromkeys([(cuda, "device_count"), (accelerator, "device_count")], lambda: self._per_server),
-            **dict.fromkeys([(cuda, "current_device"), (accelerator, "current_device_index")], self._index),
+            **dict.fromkeys([(cuda, "current_device"), (accelerator, "current_device_index")], index_of),
             **dict.fromkeys([(cuda, "mem_get_info"), (accelerator, "get_memory_info")], self._free_memory),
             (cuda, "get_rng_state_all"): lambda: [cuda.get_rng_state(one) for one in range(self._per_server)],
-            (cuda, "can_device_access_peer"): lambda device, peer_device: (
-                self._index(device) != self._index(peer_device)
-            ),
+            (cuda, "can_device_access_peer"): lambda device, peer_device: index_of(device) != index_of(peer_device),
             (cuda, "get_device_properties"): self._properties,
             (cuda, "get_device_name"): lambda device=None: self._gpu(device)[0],
             (cuda, "get_device_capability"): self._capability,
@@ -183,18 +181,15 @@ class Machine:
         self.notes[_NO_SENSORS] = None
         return 0
 
-    def _index(self, device: Any = None) -> int:
-        return self._devices.index_of(device)
-
     def _gpu(self, device: Any) -> Gpu:
-        return self._gpu_of(self._server * self._per_server + self._index(device) % self._per_server)
+        return self._gpu_of(self._server * self._per_server + self._devices.index_of(device) % self._per_server)
 
     def _properties(self, device: Any = None) -> Any:
         name, memory, capability = self._gpu(device)
         if memory is None or capability is None:
             self.notes[_UNKNOWN_GPU] = None
         major, minor = divmod(round(10 * (capability or _CAPABILITY)), 10)
-        index = self._index(device) if isinstance(self._devices, OnGpu) else None
+        index = self._devices.index_of(device) if isinstance(self._devices, OnGpu) else None
         return _Properties(name, major, minor, memory or _MEMORY, index)
 
     def _capability(self, device: Any = None) -> tuple[int, int]:

@@ -42,19 +42,15 @@ class ShardSeeds:
 
     @contextlib.contextmanager
     def _distribute_region(self, spec: Any, generator: torch.Generator | None = None) -> Iterator[None]:
-        with self.default.lent(), self._seeded(spec, generator):
-            yield
-
-    @contextlib.contextmanager
-    def _seeded(self, spec: Any, generator: torch.Generator | None) -> Iterator[None]:
         places = zip(spec.mesh.get_coordinate(), spec.placements)
         shard = [index for index, placement in places if hasattr(placement, "dim")]
-        with dispatcher.without_dispatch_modes():
-            drawn = int(torch.randint(_SEEDS, [], generator=generator, device="cpu"))
-            state = torch.get_rng_state()
-        drawn = self._shared(drawn) if self._shared and generator is None else drawn
-        torch.default_generator.manual_seed(int(numpy.random.SeedSequence([drawn, *shard]).generate_state(1)[0]))
-        try:
-            yield
-        finally:
-            torch.set_rng_state(state)
+        with self.default.lent():
+            with dispatcher.without_dispatch_modes():
+                drawn = int(torch.randint(_SEEDS, [], generator=generator, device="cpu"))
+                state = torch.get_rng_state()
+            drawn = self._shared(drawn) if self._shared and generator is None else drawn
+            torch.default_generator.manual_seed(int(numpy.random.SeedSequence([drawn, *shard]).generate_state(1)[0]))
+            try:
+                yield
+            finally:
+                torch.set_rng_state(state)

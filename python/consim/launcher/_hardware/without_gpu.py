@@ -54,7 +54,7 @@ def install(
     ShardSeeds.default = devices.generator
     gpu.use_tracker(ShardSeeds)
     gpu.checkpoint_as_on_gpu(lambda: devices.uses_cuda)
-    attention.install()
+    wrap_everywhere(nn.functional, "scaled_dot_product_attention", attention.attend)
     autocast.install()
 
 

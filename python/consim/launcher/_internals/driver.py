@@ -104,6 +104,11 @@ def refusal(text: str) -> NotImplementedError:
     return NotImplementedError(text)
 
 
+def unsupported(what: str, way_out: str) -> NotImplementedError:
+    """Returns the error for an operator, or a use of one, that has no CPU version."""
+    return refusal(f"consim doesn't simulate {what} on a host without a GPU; {way_out}, or run on a GPU")
+
+
 def rejection(what: str, remedy: str) -> Callable[..., NoReturn]:
     def reject(*args: Any, **kwargs: Any) -> NoReturn:
         raise refusal(message(what, remedy))

@@ -13,8 +13,8 @@ import torch
 from torch import Tensor
 
 from consim.launcher._internals import dispatcher
+from consim.launcher._internals.driver import unsupported
 from consim.launcher._operators import sequences
-from consim.launcher._operators.rejection import unsupported
 
 _UNSUPPORTED = ("seqused_k", "seqlen_k", "block_table", "alibi_slopes", "grad_logsumexp", "window_size")
 _UNSUPPORTED_FLAGS = ("return_debug_mask", "shared_storage_dqdkdv")

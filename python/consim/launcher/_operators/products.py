@@ -8,7 +8,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from consim.launcher._operators.rejection import unsupported
+from consim.launcher._internals.driver import unsupported
 
 _HALF = (torch.float16, torch.bfloat16)
 _BLOCK = 128  # the elements along a dimension that may share a scale

@@ -16,8 +16,8 @@ import torch
 
 from consim._torch import compat
 from consim.launcher._internals import dispatcher
+from consim.launcher._internals.driver import unsupported
 from consim.launcher._operators import attention, dtypes, layers, products
-from consim.launcher._operators.rejection import unsupported
 
 VERSIONS: dict[str, Callable[..., Any]] = {**attention.VERSIONS, **products.VERSIONS, **layers.VERSIONS}
 _REPLACEMENTS = {**products.REPLACEMENTS, **dtypes.REPLACEMENTS}  # their first argument is the CPU's own kernel

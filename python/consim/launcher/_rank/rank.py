@@ -92,26 +92,18 @@ class Rank:
     def sleep(self, seconds: float) -> None:
         self.meter.synchronize()
         if not self.turns.sleep(seconds):
-            self.pause(seconds)
+            self.tell("sleep", seconds)
         self._record_sleep(seconds, place())
 
     def add_sleep(self, seconds: float, where: str) -> None:
         """Lets time pass in which all threads have waited, until the sleep or timeout at this place ended."""
         self.meter.synchronize()
-        self.pause(seconds)
+        self.tell("sleep", seconds)
         self._record_sleep(seconds, where)
 
     def _record_sleep(self, seconds: float, where: str) -> None:
         before = self.sleeps.pop()[1] if self.sleeps and self.sleeps[-1][0] == where else 0.0
         self.sleeps.append((where, before + seconds))
-
-    def pause(self, seconds: float) -> None:
-        """Lets time pass for all threads."""
-        self.tell("sleep", seconds)
-
-    def wait_for_any(self, requests: list[int], seconds: float) -> int:
-        """Returns the first of the requests to end, or −1 if none does within so many seconds."""
-        return int(self.ask("wait_for_any", requests, seconds))
 
     def now(self) -> int:
         if self.is_its_thread() and (self.meter.due() or not self._is_time_current):
@@ -124,7 +116,7 @@ class Rank:
             waited, pause = self._busy_wait, next_pause(self._busy_wait)
             self.check_busy_wait(waited)
             if not self.turns.sleep(pause):
-                self.pause(pause)
+                self.tell("sleep", pause)
             self._busy_wait = waited + pause
         else:
             self.turns.offer()

@@ -68,9 +68,7 @@ class Rank(Protocol):
     def note(self, text: str) -> None: ...
     def fail(self, reason: str) -> NoReturn: ...
     def now(self) -> int: ...
-    def pause(self, seconds: float) -> None: ...
     def add_sleep(self, seconds: float, where: str) -> None: ...
-    def wait_for_any(self, requests: list[int], seconds: float) -> int: ...
     def check_busy_wait(self, waited: float) -> None: ...
 
 
@@ -402,10 +400,11 @@ class Turns:
             if len(works) == 1 and first is None:
                 return works.popitem()[1]
             self._advances += 1
-            return works.get(self._rank.wait_for_any(list(works), wait.deadline - self._now()), first)
+            # The answer is the first of the requests to end, or −1 if none does before the deadline.
+            return works.get(self._rank.ask("wait_for_any", list(works), wait.deadline - self._now()), first)
         if any(one.is_bound and (other.is_sleep or one is not self.main) for one, other in timed):
             self._advances += 1
-            self._rank.pause(max(0.0, wait.deadline - self._now()))
+            self._rank.tell("sleep", max(0.0, wait.deadline - self._now()))
             return first
         is_reproducible = not (self.has_free_threads() or any(other.is_pause for _, other in timed))
         seconds = max(0.0, wait.deadline - (self._now() if first else 0.0))
