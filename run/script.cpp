@@ -141,7 +141,7 @@ void ScriptRun::note(const std::string& message) {
 void ScriptRun::add_imports(const std::vector<std::string>& paths) {
   std::string lines;
   for (const std::string& path : paths)
-    if (imports_.insert(path).second) lines += import_fingerprint(path);
+    if (imports_.insert(path).second) lines += import_fingerprints(scenario_, path);
   header_.attributes.input_files += lines;
   if (!lines.empty()) rewrite();
 }

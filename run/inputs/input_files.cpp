@@ -187,14 +187,24 @@ InputFiles inputs_of(const Scenario& scenario, AddDataset add_dataset = add_data
 
 constexpr const char* kImportKey = "script.imports";
 
-InputFile imported(const std::string& path) { return {kImportKey, path, hash_of_bytes, path}; }
+// Returns an empty path unless the script is a file.
+fs::path folder_of_script(const Scenario& scenario) {
+  std::error_code absent;
+  if (!scenario.script || !scenario.script->path) return {};
+  return fs::weakly_canonical(*scenario.script->path, absent).parent_path();
+}
 
-InputFiles imports_in(const std::string& stored) {
-  const std::string prefix = imported("").label() + "/";
+InputFile imported(const fs::path& folder, const std::string& name) {
+  return {kImportKey, (folder / name).lexically_normal().string(), hash_of_bytes, name};
+}
+
+InputFiles imports_in(const std::string& stored, const Scenario& scenario) {
+  const std::string prefix = fmt::format("{}/", kImportKey);
+  const fs::path folder = folder_of_script(scenario);
   InputFiles files;
   std::istringstream lines(stored);
   for (std::string hash, label; std::getline(lines >> hash >> std::ws, label);)
-    if (label.starts_with(prefix)) files.push_back(imported(label.substr(prefix.size())));
+    if (label.starts_with(prefix)) files.push_back(imported(folder, label.substr(prefix.size())));
   return files;
 }
 
@@ -217,7 +227,14 @@ std::string library_fingerprints(const Scenario& scenario, std::size_t phases) {
   return lines_of(libraries_of(scenario, phases));
 }
 
-std::string import_fingerprint(const std::string& path) { return line_of(imported(path)); }
+std::string import_fingerprints(const Scenario& scenario, const std::string& path) {
+  const fs::path folder = folder_of_script(scenario);
+  const std::string relative = fs::path(path).lexically_relative(folder).string();
+  InputFiles files;
+  if (!relative.empty()) files.push_back(imported(folder, relative));
+  if (relative.empty() || relative.starts_with("../")) files.push_back(imported({}, path));
+  return lines_of(files);
+}
 
 std::string model_fingerprint(const std::string& result) {
   const Fingerprint found = fingerprint_of({"workload.start_from", result, hash_of_model});
@@ -243,7 +260,7 @@ std::vector<Difference> changed_inputs(const std::string& stored, const Scenario
   if (stored.empty()) return changed;
   const auto is_stored = [&](const std::string& text) { return stored.contains(text); };
   InputFiles inputs = inputs_of(scenario);
-  inputs.append_range(imports_in(stored));
+  inputs.append_range(imports_in(stored, scenario));
   for (const InputFile& input : inputs)
     if (is_stored(" " + input.label() + "\n") && !is_stored(line_of(input)))
       changed.push_back({input.key, "another version of " + input.path, "the current one"});

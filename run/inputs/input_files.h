@@ -7,7 +7,8 @@
 // by their bytes. Results count by what a run takes from them, so repeating the run that made them
 // changes nothing: `start_from` by its tensors, and a reference run by its Ξ_max. Pilots have
 // fingerprints of their own, and hardware profiles are part of the resolved scenario. No scenario
-// names the modules that a launched script imports, so their lines have their paths.
+// names the modules that a launched script imports, so their lines have their paths, relative to
+// the script. One outside the script's folder may not move with it, and is listed by both paths.
 //
 // A file is compared only if it has a fingerprint on both sides. So a result stays usable if its
 // inputs have been deleted, if a dataset's archive has been unpacked, if a library has been rebuilt
@@ -30,8 +31,8 @@ namespace consim::run {
 std::string input_fingerprints(const scenarios::Scenario& scenario);
 /// Returns the lines of input_fingerprints() for the rule libraries of the first `phases` phases.
 std::string library_fingerprints(const scenarios::Scenario& scenario, std::size_t phases);
-/// Returns the line for a module that a launched script has imported, given its absolute path.
-std::string import_fingerprint(const std::string& path);
+/// Returns the lines for a module that the scenario's script has imported, given its absolute path.
+std::string import_fingerprints(const scenarios::Scenario& scenario, const std::string& path);
 /// Returns the fingerprint of a result as a `start_from`, or "" if it has no readable model.
 std::string model_fingerprint(const std::string& result);
 

@@ -35,6 +35,19 @@ def own_globals(launched: str) -> Globals:
     return [names for names, package in modules if package == launched or _is_own(names.get("__file__"), package)]
 
 
+def own_files(launched: str) -> list[str]:
+    """Returns the files of the user's modules that are imported, apart from the main program."""
+    found = [names for names in own_globals(launched) if names.get("__name__") != "__main__"]
+    return [os.path.abspath(names["__file__"]) for names in found if names.get("__file__")]
+
+
+def forget_modules_in(folder: str) -> None:
+    """Makes a script import the user's modules in its folder from their present files, as a new interpreter would."""
+    for names in own_globals(""):
+        if names["__name__"] != "__main__" and str(names.get("__file__")).startswith(os.path.join(folder, "")):
+            sys.modules.pop(names["__name__"], None)
+
+
 def library_globals_with(values: list[Any]) -> Globals:
     """Returns the globals of installed modules that have imported one of these objects by name."""
     ids = set(map(id, values))

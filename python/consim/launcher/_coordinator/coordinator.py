@@ -352,7 +352,8 @@ class Coordinator:
 
     # A handler may return a function, which is called when the engine has executed the call.
 
-    def on_join(self, rank: _Rank, number: int, is_spawned: bool) -> None:
+    def on_join(self, rank: _Rank, number: int, is_spawned: bool, imports: list[str]) -> None:
+        self._run.add_imports(imports)
         if is_spawned and (len(self._processes.started) > 1 or self._program.start.patience.value == 0):
             raise Failure(
                 f"a child process calls init_process_group as rank {number}, but {_FROM_CHILD}. If the script spawns "
@@ -442,7 +443,8 @@ class Coordinator:
     def on_memory(self, rank: _Rank, peak: int) -> None:
         self._run.set_peak_memory(rank.number, peak)
 
-    def on_exit(self, rank: _Rank, returned: bytes) -> Any:
+    def on_exit(self, rank: _Rank, returned: bytes, imports: list[str]) -> Any:
+        self._run.add_imports(imports)
         if self._function:
             self._function.returned[rank.number] = returned
         rank.has_exited = True

@@ -40,7 +40,7 @@ from consim.launcher._rank.seeds import Seeds
 from consim.launcher._rank.steps import Steps
 from consim.launcher._rank.threads import Threads
 from consim.launcher._rank.turns import Turns
-from consim.launcher.callers import find_imports, is_own, own_globals, own_packages, place
+from consim.launcher.callers import find_imports, forget_modules_in, is_own, own_files, own_globals, own_packages, place
 from consim.launcher.start import Start
 
 _MAX_DECISIONS = 10
@@ -135,6 +135,7 @@ class Program:
                 return self.start.call(self._function.call, options)
             sys.argv = [path or module, *(str(self.start.fill(one)) for one in self._settings["arguments"]), *words]
             sys.path.insert(0, os.path.dirname(os.path.realpath(path)) if path else os.getcwd())
+            forget_modules_in(sys.path[0])
             if path:
                 self._globals = runpy.run_path(path, run_name="__main__")  # keeps its open files for _finish
             else:
@@ -172,7 +173,7 @@ class Program:
             if self._is_spawned:
                 self._clock.publish_end(rank)
             with rank.meter.paused():
-                rank.tell("exit", ending.pickled(returned))
+                rank.tell("exit", ending.pickled(returned), self._imports())
             self._rank = self._clock.rank = None
 
     def _fail(self, error: BaseException) -> NoReturn:
@@ -224,7 +225,7 @@ class Program:
         meter = CountedTime(time_of, machine.memory, self._unwritten) if settings["counts_operators"] else GivenTime()
         rank = Rank(number, self._folder, meter, machine.streams, self._turns, settings["timing_only"])
         self._threads.count_like_this_thread()
-        rank.ask("join", number, self._is_spawned)
+        rank.ask("join", number, self._is_spawned, self._imports())  # the user may edit them before the run ends
         self._number, self._rank, self._clock.rank = number, rank, rank
         machine.streams.meter_of_thread = lambda: meter if self._rank and self._turns.current() else None
         if self._uses_autocast:
@@ -235,6 +236,10 @@ class Program:
         self._steps = Steps(rank, settings["record_every"], self.declared, proxy)
         member = Member(rank, self._steps.on_send, proxy, machine.is_on_gpu)
         c10d.register_backends(lambda name, ranks, store: SimulatedGroup(member, wire.Group(name, ranks), store))
+
+    def _imports(self) -> list[str]:
+        """Returns the files on which a script's result depends. A function's is reused only with consent."""
+        return [] if self._function else own_files(self._package)
 
     def _after_fork(self) -> None:
         self._is_spawned, self._has_tried = True, False

@@ -269,12 +269,6 @@ class Threads:
 class _Uncounted(compat.DispatchMode):
     """Notices the computation of a thread that hasn't communicated. Preparing data needs no note."""
 
-    supports_higher_order_operators = True
-
-    @classmethod
-    def _should_skip_dynamo(cls) -> bool:
-        return False  # as in consim._cost.operators.Counter
-
     def __init__(self, thread: Thread, where: str, notes: dict[str, None]) -> None:
         super().__init__()
         self._thread, self._notes = thread, notes
