@@ -204,7 +204,7 @@ class Execution:
         if self.executor is None:
             work = with_code(self.work, self.arm_code.get(run["arm"]))
             with Bar(self.progress, desc=self.all[i]["name"], leave=False) as bar:
-                return self._end(i, lambda: _make(run, begin_from, work, progress=bar.show))
+                return self._end(i, lambda: _execute(run, begin_from, work, "", bar.show))
         run["cores"] = pools.cores_per_run(self.executor, self.planned.left())
         try:
             self.running[i] = self.executor.submit(_make, run, begin_from, self.parcel, str(self.marker.path))
@@ -339,14 +339,10 @@ def _version_of(output: str) -> tuple[int, int] | None:
     return None
 
 
-def _make(
-    run: dict[str, Any], begin_from: list[str], work: runs.Work | parcel.Parcel, marker: str = "", progress: Any = None
-) -> Outcome:
-    """Executes one run, possibly on another machine."""
-    if marker and (_engine.signal_is_pending() or not pathlib.Path(marker).exists()):
+def _make(run: dict[str, Any], begin_from: list[str], work: parcel.Parcel, marker: str) -> Outcome:
+    """Executes one run as a task of an executor, possibly on another machine."""
+    if _engine.signal_is_pending() or not pathlib.Path(marker).exists():
         return Outcome(reason=_NOT_STARTED)
-    if isinstance(work, runs.Work):
-        return _execute(run, begin_from, work, marker, progress)
     markers.watch(marker)
     report, start = parcel.Report(), time.monotonic()
     with signals.deferred():  # the exception of a scheduler's handler has to reach the executor
@@ -383,7 +379,7 @@ def _execute(run: dict[str, Any], begin_from: list[str], work: runs.Work, marker
         with signals.deferred(), sweep_devices.assigned(work.device or "", run, marker) as device:
             on_device = dataclasses.replace(work, device=device or None)
             return Outcome(Status.COMPLETE, run["replay"].execute(on_device, runs.execute, marker))
-    if run.get("is_pilot"):
+    if run["is_pilot"]:
         work = dataclasses.replace(work, callbacks=None)
     what = {"scenario": run["scenario"], "file": "", "set": {}, "output": run["output"]}
     # A scheduler may requeue the task, which then resumes the result with which it has replaced the old one.
@@ -393,7 +389,7 @@ def _execute(run: dict[str, Any], begin_from: list[str], work: runs.Work, marker
     idle: list[str] = []
     with signals.deferred(), _notes.opened(warns=False) as sink, contextlib.ExitStack() as stack:
         try:
-            if marker and run.get("is_script"):
+            if marker and run["is_script"]:
                 how["script_device"] = stack.enter_context(sweep_devices.assigned("auto", run, marker))
             elif marker and work.device is not None:
                 device = stack.enter_context(sweep_devices.assigned(work.device_name, run, marker))

@@ -308,7 +308,7 @@ def execute(
     The optional argument "arm_code" maps the names of arms to their own code, as `split_arm` returns it. Arms share
     phases only if their code consists of the same objects. For the optional argument "role", see `Parts`."""
     work = runs.Work.of(arguments)
-    pools.prepare(arguments["executor"], {**vars(work), "arms": arguments.get("arm_code")})
+    pools.prepare(arguments["executor"])
     folder = pathlib.Path(arguments["output_dir"]).absolute()
     if folder.is_file():
         raise _engine.InputError(f"output_dir: {folder} is a file; expected a folder")

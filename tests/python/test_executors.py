@@ -23,7 +23,7 @@ from test_sweeps import QUADRATIC, InFolder, warned
 from torch import nn
 
 import consim
-from consim import runs, sweep_execution
+from consim import runs
 from consim._executor import parcel, pickling
 
 SCENARIO = {"topology": {"family": "ring", "nodes": 3}, "workload": {"batch_size": 4}, "run": {"steps": 4}}
@@ -52,10 +52,10 @@ def sweep(folder, executor=None, scenario=SCENARIO, seeds=(1,), **work):
 
 
 def sent(value):
-    stream, buffers, _ = pickling.dumps(value, {})
+    (pickler := pickling.Pickler()).dump(value)
     with open("arrays", "wb") as file:
-        spans = pickling.write(buffers, file)
-    return pickling.loads(stream, "arrays", spans, lambda key: None)
+        spans = pickling.write(pickler.buffers, file)
+    return pickling.loads(pickler.stream.getvalue(), "arrays", spans, lambda key: None)[0][0]
 
 
 class Tagged(nn.Parameter):
@@ -100,8 +100,8 @@ class Pickling(InFolder):
     def test_a_memory_mapped_file_is_not_copied(self):
         numpy.save("data.npy", numpy.arange(10_000))
         part = numpy.load("data.npy", mmap_mode="r")[5000:]
-        stream, buffers, _ = pickling.dumps(part, {})
-        self.assertTrue(len(stream) < 1000 and not buffers)
+        (pickler := pickling.Pickler()).dump(part)
+        self.assertTrue(pickler.stream.tell() < 1000 and not pickler.buffers)
         self.assertEqual((type(own := sent(part)), own[1], len(own)), (numpy.memmap, 5001, 5000))
 
 
@@ -172,6 +172,58 @@ class Equality(InFolder):
             changed = self.assert_equal_sweeps(loss=recipe.loss)
             recipe.SCALE = 1
             self.assertNotEqual(self.assert_equal_sweeps(loss=recipe.loss), changed)
+
+    def imported(self, files):
+        """Writes and imports modules, the last of which it returns."""
+        self.addCleanup(setattr, sys, "path", sys.path)
+        sys.path = [*sys.path, str(self.folder)]
+        for name, text in files.items():
+            pathlib.Path(name).parent.mkdir(exist_ok=True)
+            pathlib.Path(name).write_text(text)
+        importlib.invalidate_caches()
+        for name in (one.removesuffix(".py").removesuffix("/__init__").replace("/", ".") for one in files):
+            self.addCleanup(sys.modules.pop, name)
+            module = importlib.import_module(name)
+        return module
+
+    def test_a_worker_runs_the_callers_code_whatever_the_files_contain(self):
+        text = "import torch\ndef scale(): return 2\n"
+        text += "def loss(o, t): return torch.nn.functional.cross_entropy(o * scale(), t)"
+        recipe = self.imported({"edited_of_test.py": text})
+        for edit in ("return 30", "return ("):
+            pathlib.Path("edited_of_test.py").write_text(text.replace("return 2", edit))
+            with pool() as fresh, mock.patch.dict(sys.modules):
+                del sys.modules["edited_of_test"]
+                fresh.submit(int).result()
+                sys.modules["edited_of_test"] = recipe
+                self.assert_equal_sweeps(fresh, loss=recipe.loss)
+        os.unlink("edited_of_test.py")
+        self.assert_equal_sweeps(loss=recipe.loss)
+
+    def test_modules_that_are_objects_import_each_other_or_are_imported_late(self):
+        recipe = self.imported(
+            {
+                "lab_of_test/__init__.py": "",
+                "lab_of_test/config.py": "import lab_of_test\nSCALE, SHIFT, UNUSED = 1, 0, None\n"
+                "def double():\n global SCALE\n SCALE = 2 * BASE",
+                "lab_of_test/late.py": "POWER = 1",
+                "lab_of_test/recipe.py": "import torch, lab_of_test.config\n"
+                "def loss(o, t):\n from .late import POWER\n config = lab_of_test.config\n config.double()\n"
+                " o = (o * config.SCALE).roll(getattr(config, 'shift'.upper()), 1)\n"
+                " return torch.nn.functional.cross_entropy(o, t) ** POWER",
+            }
+        )
+        config, found = sys.modules["lab_of_test.config"], set()
+        config.UNUSED = (one for one in "nothing can pickle a generator")
+        for config.BASE, config.SHIFT, sys.modules["lab_of_test.late"].POWER in [
+            (1, 0, 1),
+            (2, 0, 1),
+            (2, 1, 1),
+            (2, 1, 2),
+        ]:
+            config.SCALE = 2 * config.BASE
+            found.add(tuple(self.assert_equal_sweeps(loss=recipe.loss)))
+        self.assertEqual(len(found), 4)
 
     def test_many_clients_need_no_file_descriptors(self):
         clients = [(X.roll(i, 0)[:4], DATA[1].roll(i, 0)[:4]) for i in range(300)]
@@ -254,9 +306,7 @@ class Records(InFolder):
         self.assertEqual([note.partition(" in ")[0] for note in notes], ["the runs change rows only"])
 
     def test_a_file_gets_each_line_once(self):
-        with open("here.log", "a") as log, self.log_to(log):
-            sweep("here", loss=logging_loss)
-        expected = pathlib.Path("here.log").read_text()
+        expected = "step\n" * 3 * 4  # nodes and steps
         with open("pool.log", "a") as log, self.log_to(log), pool() as executor:
             log.write("header\n")
             self.assertEqual(sweep("pool", executor, loss=logging_loss)[1], [])
@@ -271,13 +321,11 @@ class Records(InFolder):
         with pool() as early:
             early.submit(int).result()
             with self.log_to(log), pool() as late:
-                with self.assertRaisesRegex(
-                    consim.InputError, r"LOG.thread \(Thread\) needs a thread.*functools.cache"
-                ):
+                with self.assertRaisesRegex(consim.InputError, r"LOG \(Background\) needs a thread.*functools.cache"):
                     sweep("late", late, loss=logging_loss)
-                with self.assertRaisesRegex(consim.InputError, r"LOG\.\w+ \(\w+\) can't be pickled.*functools.cache"):
+                with self.assertRaisesRegex(consim.InputError, r"LOG \(Background\) can't be pickled.*functools.cache"):
                     sweep("early", early, loss=logging_loss)
-            with self.assertRaisesRegex(consim.InputError, r"log\.\w+ \(\w+\) can't be sent.*functools.cache"):
+            with self.assertRaisesRegex(consim.InputError, r"callbacks can't be sent.*thread.*functools.cache"):
                 sweep("closure", early, callbacks=[lambda row: log.write(row)])
         self.assertEqual([*self.folder.glob("*/*.h5"), *self.folder.glob("*/.*")], [])
 
@@ -349,15 +397,6 @@ class Tasks(InFolder):
         sweep("results", executor := Inline(), train=data)
         self.assertLess(len(executor.pickled), data[0].numel())  # a quarter of its bytes
         self.assertEqual(list(self.folder.glob("results/.*")), [])
-
-    def test_a_queued_job_of_an_earlier_release_runs(self):
-        def submit(function, run, begin_from, work, marker):
-            former = {key: one for key, one in run.items() if key not in ("cores", "is_pilot")}
-            work = runs.Work(None, None, None, None, None, 1, None, "cpu")
-            return Inline().submit(sweep_execution._make, former, begin_from, work, marker)
-
-        done = consim.sweep(QUADRATIC, output_dir="results", executor=mock.Mock(["submit"], submit=submit))
-        self.assertEqual([one.status for one in done.results.values()], ["complete"])
 
 
 # A notebook has no file that workers could import, and a script sets its variables under the guard.

@@ -435,7 +435,7 @@ def test_an_executor_repeats_the_steps():
 
 
 SCRIPT = """
-import concurrent.futures, multiprocessing, warnings, torch, consim
+import concurrent.futures, multiprocessing, torch, consim
 class Net(torch.nn.Linear):
     names = {"one", "two", "three"}
     def forward(self, x):
@@ -443,7 +443,6 @@ class Net(torch.nn.Linear):
 class Local(consim.Rule):
     variables = ("c",)
 if __name__ == "__main__":
-    warnings.filterwarnings("error", "results may not")
     data = torch.arange(80.0).view(20, 4) / 80, torch.arange(20) % 2
     with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("forkserver")) as pool:
         for executor in (pool, None, pool):

@@ -3,8 +3,8 @@
 pools.py        what can be known about an executor: its processes, its size and its initializer
 markers.py      the file whose removal stops the tasks, also after the caller was killed
 parcel.py       packs the arguments once, and opens them for each run
-references.py   the objects and the module variables that the user's code refers to
-uses.py         the names that a function reads and writes
+modules.py      sends the user's functions and classes by value, with the variables of their modules
 pickling.py     a pickler that keeps hooks and views, and sends large arrays through a file
+records.py      what a run records in the worker's writers and variables
 settings.py     the settings of the process and of the thread that results depend on
 """

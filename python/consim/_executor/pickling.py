@@ -1,8 +1,8 @@
 """Pickles the arguments of a sweep with what `pickle` and the picklers of executors would drop.
 
-Like cloudpickle, it sends the classes and functions of the main module by value. It also keeps the class, attributes,
-gradient and hooks of each tensor, the memory that tensors share, and the strides of arrays. It never moves a tensor
-to shared memory, which is small in containers and costs a file descriptor for each tensor.
+It extends cloudpickle to keep the class, attributes, gradient and hooks of each tensor, the memory that tensors share,
+and the strides of arrays. It never moves a tensor to shared memory, which is small in containers and costs a file
+descriptor for each tensor.
 
 Arrays are written to one file, which the workers map privately: those on one machine share its pages until they write
 to them. The file has only numbers, and all code travels with the task."""
@@ -11,16 +11,13 @@ from __future__ import annotations
 
 import copyreg
 import ctypes
-import functools
 import io
-import marshal
 import mmap
 import os
 import pickle
 import sys
 import threading
-import types
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, BinaryIO
 
 import cloudpickle
@@ -33,22 +30,6 @@ _ALIGNMENT = 64  # as PyTorch allocates; the rounding of some kernels depends on
 _LOCKS = (type(threading.Lock()), type(threading.RLock()))
 
 
-def dumps(value: Any, stand_ins: Mapping[int, Any]) -> tuple[bytes, list[memoryview], set[int]]:
-    """Returns the pickle, its large buffers, and the `id` of the objects in it.
-
-    `stand_ins` maps the `id` of each object that isn't pickled to what `loads` passes to `find` instead."""
-    buffers: list[memoryview] = []
-
-    def is_inline(buffer: pickle.PickleBuffer) -> bool:
-        if (raw := buffer.raw()).nbytes >= _MIN_MAPPED:
-            buffers.append(raw)
-        return raw.nbytes < _MIN_MAPPED
-
-    pickler = _Pickler(stream := io.BytesIO(), stand_ins, is_inline)
-    pickler.dump(value)
-    return stream.getvalue(), buffers, set(pickler.memo.copy())
-
-
 def write(buffers: Sequence[memoryview], file: BinaryIO) -> list[Span]:
     spans = []
     for buffer in buffers:
@@ -59,17 +40,22 @@ def write(buffers: Sequence[memoryview], file: BinaryIO) -> list[Span]:
     return spans
 
 
-def loads(stream: bytes, path: str, spans: Sequence[Span], find: Callable[[Any], Any]) -> Any:
+def loads(stream: bytes, path: str, spans: Sequence[Span], find: Callable[[Any], Any]) -> tuple[list[Any], list[Any]]:
+    """Returns the values that were dumped, and all objects within them. `find` resolves persistent IDs."""
     memory = memoryview(b"")
     if spans:
-        with open(path, "rb") as file:
-            memory = memoryview(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY))
+        with open(path, "rb") as arrays:
+            memory = memoryview(mmap.mmap(arrays.fileno(), 0, access=mmap.ACCESS_COPY))
 
     class Unpickler(pickle.Unpickler):
         def persistent_load(self, key: Any) -> Any:
             return find(key)
 
-    return Unpickler(io.BytesIO(stream), buffers=[memory[start : start + size] for start, size in spans]).load()
+    unpickler = Unpickler(file := io.BytesIO(stream), buffers=[memory[start : start + size] for start, size in spans])
+    values = []
+    while file.tell() < len(stream):
+        values.append(unpickler.load())
+    return values, list(unpickler.memo.copy().values())
 
 
 class _Call:
@@ -82,31 +68,33 @@ class _Call:
         return self._reduced
 
 
-class _Pickler(cloudpickle.CloudPickler):
-    def __init__(self, file: BinaryIO, stand_ins: Mapping[int, Any], is_inline: Callable[[Any], bool]) -> None:
-        super().__init__(file, protocol=5, buffer_callback=is_inline)
-        self._stand_ins = stand_ins
+class Pickler(cloudpickle.CloudPickler):
+    """Writes to `stream`, and collects the large `buffers`. `drops_compiled` tells if it undid a module's compile()."""
+
+    def __init__(self) -> None:
+        self.stream, self.buffers, self.drops_compiled = io.BytesIO(), list[memoryview](), False
+        super().__init__(self.stream, protocol=5, buffer_callback=self._is_inline)
         self._memories: dict[Any, _Call] = {}
 
-    def persistent_id(self, value: Any) -> Any:
-        return self._stand_ins.get(id(value))
+    def _is_inline(self, buffer: pickle.PickleBuffer) -> bool:
+        if (raw := buffer.raw()).nbytes >= _MIN_MAPPED:
+            self.buffers.append(raw)
+        return raw.nbytes < _MIN_MAPPED
 
     def reducer_override(self, value: Any) -> Any:
         kind, torch = type(value), sys.modules.get("torch")
-        if kind is types.CodeType:  # cloudpickle would drop the name of its file, which tracebacks need
-            return marshal.loads, (marshal.dumps(value),)
         if kind in _LOCKS:  # a copy of what it guards needs only a new one
             return _new_lock, (kind.__name__,)
         if issubclass(kind, threading.Thread):
             raise pickle.PicklingError("it needs its thread")
-        if hasattr(kind, "cache_info") and (value.__module__ == "__main__" or "<locals>" in value.__qualname__):
-            return _cached, (value.__wrapped__, value.cache_parameters())
         if kind in (numpy.ndarray, numpy.memmap):
             return self._reduce_array(value)
         if torch and issubclass(kind, torch.Tensor):
             return self._reduce_tensor(value)
-        if torch and issubclass(kind, torch.nn.Module) and kind.__module__ == "torch.nn.utils.parametrize":
-            return vars(copyreg)["__newobj__"], (kind,), vars(value)  # its class, made at run time, is sent by value
+        if torch and issubclass(kind, torch.nn.Module):
+            self.drops_compiled |= bool(vars(value).get("_compiled_call_impl"))
+            if kind.__module__ == "torch.nn.utils.parametrize":  # its class, made at run time, is sent by value
+                return vars(copyreg)["__newobj__"], (kind,), vars(value)
         if issubclass(kind, (ctypes.Array, vars(ctypes)["_SimpleCData"])) and hasattr(value, "_wrapper"):
             raise pickle.PicklingError("a copy of shared memory wouldn't be shared")
         return super().reducer_override(value)
@@ -161,16 +149,19 @@ class _Pickler(cloudpickle.CloudPickler):
         return _tensor, arguments, state, None, None, _set_tensor_state
 
 
+def is_shared_tensor(value: Any) -> bool:
+    """Returns whether a value is a plain tensor in shared memory, whose changes other processes see."""
+    torch = sys.modules.get("torch")
+    is_plain = torch and type(value) is torch.Tensor and value.layout == torch.strided and not value.requires_grad
+    return bool(is_plain and value.device.type == "cpu" and value.is_shared())
+
+
 def _address(array: numpy.ndarray) -> int:
     return int(array.__array_interface__["data"][0])
 
 
 def _new_lock(kind: str) -> Any:
     return threading.RLock() if kind == "RLock" else threading.Lock()
-
-
-def _cached(function: Callable[..., Any], options: dict[str, Any]) -> Any:
-    return functools.lru_cache(**options)(function)
 
 
 def _array(memory: Any, kind: Any, shape: Any, dtype: Any, offset: int, strides: Any) -> Any:

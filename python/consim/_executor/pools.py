@@ -7,23 +7,26 @@ from __future__ import annotations
 
 import concurrent.futures
 import contextlib
+import dis
+import gc
+import io
 import multiprocessing
 import os
 import signal
 import socket
 import threading
 import time
-from collections.abc import Mapping
+import types
 from typing import Any, NamedTuple
 
 from consim import _engine
-from consim._executor.references import References
 
 SPAWN = 'pass mp_context=multiprocessing.get_context("spawn") to the pool'
 GUARD = (
     'the start methods "spawn" and "forkserver" import the script in each worker, so it must create the pool and call '
     'consim under `if __name__ == "__main__":`'
 )
+_MAX_DEPTH = 10  # of the references from an object to its thread
 
 
 def is_process_pool(executor: Any) -> bool:
@@ -37,15 +40,16 @@ def start_method(executor: Any) -> str:
     return str(context.get_start_method()) if context else ""
 
 
-def prepare(executor: Any, arguments: Mapping[str, Any]) -> None:
+def prepare(executor: Any) -> None:
     """Rejects a script that a worker is importing. Starts a pool that forks, before planning runs the user's code.
 
     That code may start threads, which a fork wouldn't have."""
     if is_process_pool(executor) and getattr(multiprocessing.current_process(), "_inheriting", False):
         raise RuntimeError(f"a worker process starts a sweep while it imports the main module; {GUARD}")
     if start_method(executor) == "fork" and not executor._processes:
-        for file in References(arguments).files():
-            file.value.flush()  # or else each worker would write the buffer again
+        for file in (one for one in gc.get_objects() if type(one) in (io.TextIOWrapper, io.BufferedWriter)):
+            with contextlib.suppress(OSError, ValueError):  # it is closed
+                file.flush()  # or else each worker would write the buffer again
         executor.submit(int)
 
 
@@ -65,8 +69,10 @@ def kill_if_blocked(executor: Any, tasks: list[Any]) -> None:
 
 
 def initialized_names(executor: Any) -> set[str]:
-    """Returns the names that the pool's initializer writes. The workers keep their own values of these."""
-    return References({"initializer": getattr(executor, "_initializer", None)}).written
+    """Returns the variables that the pool's initializer assigns. The workers keep their own values of these."""
+    code = getattr(getattr(executor, "_initializer", None), "__code__", None)
+    steps = dis.get_instructions(code) if code else ()
+    return {one.argval for one in steps if one.opname in ("STORE_GLOBAL", "STORE_ATTR")}
 
 
 def has_callers_environment(executor: Any) -> bool:
@@ -81,11 +87,13 @@ def is_fork() -> bool:
     return getattr(multiprocessing.current_process(), "_start_method", None) in ("fork", "forkserver")
 
 
-def is_lost(value: Any) -> bool:
-    """Returns whether a value is a thread that has stayed behind in the parent. A daemon may have ended there since."""
-    if not issubclass(type(value), threading.Thread) or value.ident is None or value.is_alive() or not is_fork():
-        return False
-    return bool(value.daemon or os.path.exists(f"/proc/{os.getppid()}/task/{value.native_id}"))
+def has_thread(value: Any) -> bool:
+    """Returns whether an object holds a thread, as a SummaryWriter does. A fork has only the object."""
+    found = {id(value): value}
+    for _ in range(_MAX_DEPTH):
+        parts = gc.get_referents(*found.values())
+        found.update({id(one): one for one in parts if not (callable(one) or isinstance(one, types.ModuleType))})
+    return any(isinstance(one, threading.Thread) for one in found.values())
 
 
 class Usage(NamedTuple):

@@ -41,18 +41,9 @@ class Labeler:
         self.notes: list[str] = []
 
     def planned(self, _: str) -> Labels:
-        """Returns the labels that a sweep has planned, and notes it if an executor's worker has imported other code."""
+        """Returns the labels that a sweep has planned."""
         labels = Labels(*_engine.labels_in(self._what["scenario"]))
-        if self._task is None and self._rule is None:
-            return labels
-        code = identity.of_code(self._task, self._rule)
-        own = labels.with_signals({key: one for key, one in code.items() if key.startswith("source.")})
-        if found := identity.subjects([key for key in own.differences(labels) if key not in identity.OF_CALLBACKS]):
-            self.notes.append(
-                f"results may not be those of this call, since the run finds {found}; an executor's workers import "
-                "your modules themselves, so don't edit them during a sweep, and choose another output_dir"
-            )
-        return self._executed(labels)
+        return labels if self._task is None and self._rule is None else self._executed(labels)
 
     def temporary(self, output: str) -> Labels:
         """Nobody resumes a temporary result, so it needs no probes, unless it has to match a reference run."""

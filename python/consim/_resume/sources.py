@@ -17,11 +17,12 @@ import linecache
 import numbers
 import sys
 import types
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from consim._resume.evidence import NOTHING, Signal, short_hash
 from consim._state.installed import is_library, is_library_file
+from consim._state.muting import with_inner
 
 _WITHOUT_EFFECT = ("annotation", "returns", "type_comment", "kind", "ctx")  # fields of syntax trees
 _FUNCTIONS = (types.FunctionType, types.MethodType, functools.partial, staticmethod, classmethod, property)
@@ -186,14 +187,6 @@ def _digests_in(text: str) -> dict[str, str]:
     found = ((code, nodes.get((code.co_name, code.co_firstlineno), [])) for code in with_inner(module))
     # Several lambdas on one line can't be told apart.
     return {_compiled_digest(code): short_hash([_dump(its[0])]) for code, its in found if len(its) == 1}
-
-
-def with_inner(code: types.CodeType) -> Iterator[types.CodeType]:
-    """Yields the code, and that of the functions and classes within it."""
-    yield code
-    for inner in code.co_consts:
-        if isinstance(inner, types.CodeType):
-            yield from with_inner(inner)
 
 
 def _dump(node: Any) -> str:
