@@ -227,6 +227,7 @@ class Work:
     program: Any = None  # the function that a sweep launches
     params: Params | None = None  # those of one run, from its scenario
     clients: int = 0  # the number of its clients or nodes, if `train` is a list
+    is_replay: bool = False  # as in `Options`
 
     @staticmethod
     def of(arguments: Mapping[str, Any]) -> Work:
@@ -236,7 +237,7 @@ class Work:
         given: dict[str, Any] = {field.name: arguments.get(field.name) for field in dataclasses.fields(Work)}
         for name in ("threads",) if given["processes"] is False else ("threads", "processes"):
             given[name] = _checked_count(name, given[name])
-        given.update(params=None, clients=0)
+        given.update(params=None, clients=0, is_replay=False)
         return Work(**given)
 
     def for_seed(self, seed: int) -> Work:
@@ -272,11 +273,9 @@ class Work:
     def options(self) -> Options:
         from consim._task.task import Options
 
-        counts = self.workers, self.threads or 0
+        workers = self.workers, self.threads or 0, self.processes is None
         companions = {"callbacks": tuple(self.callbacks or ()), "rule": self.rule}
-        return Options(
-            _in_processes(self), self.backend, bool(self.kernels), *counts, self.processes is None, companions
-        )
+        return Options(_in_processes(self), self.backend, bool(self.kernels), *workers, self.is_replay, companions)
 
     @property
     def workers(self) -> int:

@@ -2,10 +2,12 @@
 
 Most effects of the catalog start late or in evaluations, where no trial step shows them."""
 
+import collections
 import concurrent.futures
 import contextlib
 import csv
 import dataclasses
+import functools
 import importlib.util
 import io
 import logging
@@ -30,7 +32,7 @@ from torch import nn
 from torch.nn import functional as F
 
 import consim
-from consim._gradients import processes
+from consim._gradients import ordered_reading, processes
 from consim._task import parallelism
 
 SCENARIO = {
@@ -204,6 +206,36 @@ def statistics_of_a_frozen_backbone(stack):
     return {
         "step": lambda model, batch: F.cross_entropy(model(norm(batch[0])), batch[1])
     }, lambda: norm.running_mean.tolist()
+
+
+@entry
+def statistics_that_start_late(stack):
+    norm = nn.BatchNorm1d(1)
+    return late(lambda text: norm(torch.tensor([[0.0], [float(text[-1])]]))), norm.running_var.tolist
+
+
+@entry
+def statistics_of_a_function(stack):
+    mean, variance = torch.zeros(6), torch.ones(6)
+    return late(lambda text: F.batch_norm(X * int(text[-1]), mean, variance, training=True)), variance.tolist
+
+
+@entry
+def sequence_of_a_library(stack):
+    sobol = torch.quasirandom.SobolEngine(1)
+    return late(lambda text: sobol.draw()), lambda: [sobol.num_generated]
+
+
+@entry
+def table_that_fills_itself(stack):
+    table = collections.defaultdict(int)
+    return late(lambda text: table[text]), lambda: list(table)
+
+
+@entry
+def function_with_a_cache(stack):
+    cached = functools.cache(len)
+    return late(lambda text: cached(text)), lambda: [cached.cache_info().misses]
 
 
 @entry
@@ -494,7 +526,7 @@ class Speed(unittest.TestCase):
                 pathlib.Path(folder, str(index % 3)).mkdir(exist_ok=True)
                 image.save(f"{folder}/{index % 3}/{index}.png")
             data = datasets.ImageFolder(pathlib.Path(folder), transforms.Compose(steps))
-            with mock.patch.object(processes.remote_samples.Server, "answer", side_effect=AssertionError):
+            with mock.patch.object(ordered_reading.OrderedWorker, "__init__", side_effect=AssertionError):
                 self.assert_forks(train=data)
 
     def test_the_caller_reads_other_datasets_with_the_workers_random_numbers(self):

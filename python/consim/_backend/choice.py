@@ -17,6 +17,7 @@ from consim import _engine
 from consim._backend import device
 from consim._backend.rows import WORKING_ROWS
 from consim._backend.vectorized import Vectorized
+from consim._data.batches import Settings
 from consim._gradients.runner import Setup
 from consim._gradients.worker import Worker
 from consim._state.findings import RepeatTrial
@@ -81,19 +82,21 @@ class Batching:
         return Vectorized(worker, self.example, size)
 
 
-def find_batching(training: Setup, batch_size: int, nodes: int, is_on_device: bool) -> Batching | None:
-    """Tries a call for two nodes. Returns None if it wouldn't pay off, or if it differs from two separate steps."""
+def find_batching(training: Setup, settings: Settings, is_on_device: bool, side_effect: str) -> Batching | None:
+    """Tries a call for two nodes. Returns None if it wouldn't pay off, or if it differs from two separate steps.
+
+    A `side_effect` of the steps has to happen once for each node."""
     replica = training.replicas.first
     least, budget = (2, device.memory_of(replica.device).total // 4) if is_on_device else (_MIN_CPU_NODES, _CPU_BYTES)
     row_bytes = 8 * 4 * replica.size  # parameters, gradients and their temporaries
-    if not IS_AVAILABLE or nodes < least or row_bytes * least > budget:
+    if not IS_AVAILABLE or settings.nodes < least or row_bytes * least > budget:
         return None
     worker = Worker(training)
     if not is_on_device and (replica.findings.draws or training.uses_kernels):
         return None
     try:
-        _require_plain_steps(training)
-        trials = [_Trial(training, worker, batch_size, number) for number in range(2)]
+        _require_plain_steps(training, side_effect)
+        trials = [_Trial(training, worker, settings.batch_size, number) for number in range(2)]
         most = min(_MAX_NODES, budget // (row_bytes + 2 * trials[0].saved_bytes))  # vmap copies some activations
         if most < least:
             return None
@@ -110,7 +113,7 @@ def find_batching(training: Setup, batch_size: int, nodes: int, is_on_device: bo
     return Batching(trials[0].batch, least, most)
 
 
-def _require_plain_steps(training: Setup) -> None:
+def _require_plain_steps(training: Setup, side_effect: str) -> None:
     replicas = training.replicas
     obstacles = {
         "the model has parameter hooks, or can't be copied": replicas.is_borrowed,
@@ -120,7 +123,7 @@ def _require_plain_steps(training: Setup) -> None:
             for one in replicas.first.inside.modules.values()
         ),
         "the model has a random generator": replicas.first.inside.generators or replicas.outside.generators,
-        "a step changes variables outside the model": any(replicas.guards.shared_changes()),
+        side_effect: side_effect,
         "workload.micro_batch_size is set": training.micro_batch_size,
         "float16 needs a loss scale for each node": training.precision.loss_scales != [1],
     }

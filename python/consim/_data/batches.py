@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any
 
 import numpy
@@ -26,9 +26,12 @@ class Batch:
     content: Any  # the stacked samples, or with `collate` their list
     size: int
     collate: Callable[[list[Any]], Any] | None = None
+    prepared: Any = None  # what `collate` has returned, if it was called in advance
 
     def collated(self) -> Any:
-        return self.content if self.collate is None else self.collate(self.content)
+        if self.collate is None:
+            return self.content
+        return self.collate(self.content) if self.prepared is None else self.prepared
 
     def copy(self) -> Batch:
         return Batch(cloned(self.content), self.size, self.collate)
@@ -40,6 +43,11 @@ class Batch:
 
     def split(self, size: int) -> Iterator[Batch]:
         return (self.part(first, first + size) for first in range(0, self.size, size))
+
+    def micro_batches(self, size: int, wanted: int) -> list[Batch]:
+        """Returns the parts with the first `wanted` samples. Collates them now, before the model draws its numbers."""
+        parts = (self.part(first, first + size) for first in range(0, wanted, size))
+        return [dataclasses.replace(one, prepared=one.collated()) for one in parts]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -136,6 +144,10 @@ class Batches:
             self._augments = False
             cause = "collate_fn forms the batches" if train.collate else _NO_IMAGES
             note(f"workload.augment has no effect, since {cause}")
+
+    def sources_in(self, sets: Collection[Samples]) -> set[str]:
+        """Returns the names of the sources that read from these sets. Validation samples are part of `train`."""
+        return {name for name, one in self._sets.items() if getattr(one, "whole", one) in sets}
 
     @property
     def are_plain(self) -> bool:

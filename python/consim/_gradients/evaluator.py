@@ -91,7 +91,7 @@ class Evaluator(Runner):
             prediction = None if source == "train" else objective.prediction(found.outputs, found.targets)
             return _Scored(sums, False, each(prediction, _copy))
 
-        batch = functools.partial(self._batches.plain, samples, source)
+        batch = functools.partial(self._batch, samples, self._batches.plain, source)
         try:
             return self._evaluated(rows, seed, batch, score, self._evaluates_with_gradients)
         except RuntimeError as error:
@@ -154,7 +154,7 @@ class Evaluator(Runner):
                 if norms:
                     objective = self.objective(replica)
                     with torch_state.plain_modes(torch.get_num_threads()):  # no batch is read under autocast
-                        inputs = self._pair(objective, self._batches.augmented(samples, (0, part)))[0]
+                        inputs = self._pair(objective, self._batch(samples, self._batches.augmented, (0, part)))[0]
                     objective.outputs(inputs)
                 return replica.state.current(rows.state), replica.state.columns(norms)
 
@@ -256,7 +256,7 @@ class Evaluator(Runner):
             rows.out[:] *= _FRACTIONS
             return round(count * _FRACTIONS)
 
-        batch = functools.partial(self._batches.plain, samples)
+        batch = functools.partial(self._batch, samples, self._batches.plain)
         if backward.__name__ not in self._needs_plain_kernels:
             try:
                 return self._evaluated(rows, seed, batch, differentiate)

@@ -3,7 +3,7 @@
 Python runs one thread at a time, and PyTorch has one random generator for all threads. So most models are faster
 in processes (_task/parallelism.py). A process is forked with the model and the data in its memory. It maps the engine's
 large rows, and smaller ones are copied through shared memory. A node stays in one process. It may get its batches
-from the calling process (remote_samples.py)."""
+from the calling process (ordered_reading.py)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ import time
 import traceback
 import warnings
 import weakref
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from multiprocessing import reduction
 from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
@@ -38,8 +38,6 @@ import numpy
 import torch
 
 from consim import _engine
-from consim._data.samples import Samples
-from consim._gradients import remote_samples
 from consim._gradients.evaluator import keep_averaged
 from consim._gradients.watchdog import Frames, Watchdog
 from consim._gradients.worker import Worker
@@ -48,7 +46,6 @@ from consim._state import mapped_rows, memory_files
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
 from consim._torch import signals, torch_state
-from consim._torch.precision import Precision
 
 _forking = threading.Lock()
 _ends: set[Connection] = set()  # this process's ends of the pipes to all workers
@@ -188,10 +185,7 @@ class Training(Protocol):
     """The parts of a training.Training that a worker process needs."""
 
     evaluated: list[Rows] | None
-    precision: Precision
-    read_by_caller: Mapping[str, Samples]
     replicas: Replicas
-    shared_generators: list[Any]
     threads_per_gradient: int
     watchdog: Watchdog
 
@@ -297,7 +291,9 @@ class Process:
                 self._connection.send_bytes(pickle.dumps(request))
                 _send_files(self._connection, [one.descriptor for one in places.values()])
             try:
-                answer, error, notes, unread, names, warned = self._reply()
+                self._is_computing = True
+                answer, error, notes, unread, names, warned = _receive(self._process, self._connection)
+                self._is_computing = False
             except KeyboardInterrupt:  # the process is in the middle of a call, so it can't take another
                 self.abandon()
                 self._training.watchdog.abandon()
@@ -314,21 +310,6 @@ class Process:
         if error is not None:
             raise error
         return answer
-
-    def _reply(self) -> Any:
-        """Waits for the reply to a call, and meanwhile reads the batches that the process asks for."""
-        training = self._training
-        server = remote_samples.Server(training.read_by_caller, training.shared_generators, training.precision)
-        while True:
-            self._is_computing = True
-            message = _receive(self._process, self._connection)
-            self._is_computing = False
-            if not isinstance(message, remote_samples.Request):
-                answer, error, *rest = message
-                return answer, error and (server.error or error), *rest
-            batch = training.watchdog.call(server.answer, message)
-            with contextlib.suppress(OSError):
-                self._connection.send_bytes(batch)
 
 
 _READS_OUT = ("hessian_product", "nodes.update")
@@ -368,11 +349,6 @@ def _serve(connection: Connection, training: Training, rows: Rows, stack: int) -
 
 
 def _answer_calls(training: Training, connection: Connection, rows: Rows, warned: list[Any]) -> None:
-    def ask(request: remote_samples.Request) -> Any:
-        connection.send_bytes(remote_samples.pickled(request))
-        return pickle.loads(connection.recv_bytes())
-
-    remote_samples.redirect(training.read_by_caller, training.shared_generators, ask)
     worker, notes = training.make_local_worker(), training.replicas.findings.notes
     names = training.replicas.findings.value_names.seen
     while True:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
+import pickle
 from collections.abc import Callable, Iterator
 from typing import Any, Protocol, TypeVar
 
@@ -36,8 +38,27 @@ class Setup(Protocol):
     uses_kernels: bool
     local_nodes: LocalNodes | None  # None for a built-in model, whose rows hold all of its state
     shares_process: bool  # whether several workers do
+    rehearsal: Callable[[], contextlib.AbstractContextManager[None]]  # hides the side effects of a step
     watchdog: Watchdog
     evaluated: list[Rows] | None  # receives the averaged model, if callbacks want it
+
+
+@dataclasses.dataclass(frozen=True)
+class ReadBatch:
+    """A batch that the calling process has read (ordered_reading.py). It takes the place of the sample indices."""
+
+    size: int
+    collated: dict[tuple[int, int], bytes]  # by first sample and size; each attempt at a step unpickles its own copy
+    has_collate: bool  # then it can't be sliced
+    states: list[Any] | None  # of the random generators after reading, if that has changed them
+
+    def __len__(self) -> int:
+        return self.size
+
+    def batch(self) -> Batch:
+        if self.has_collate:
+            return Batch([*range(self.size)], self.size, lambda some: pickle.loads(self.collated[some[0], len(some)]))
+        return Batch(pickle.loads(self.collated[0, self.size]), self.size)
 
 
 class Runner:
@@ -47,6 +68,7 @@ class Runner:
         self.replicas, self.nodes, self._findings = training.replicas, training.local_nodes, training.replicas.findings
         self._batches, self.precision, self.objective = training.batches, training.precision, training.objective
         self._generators, self._shares_process = training.shared_generators, training.shares_process
+        self._rehearsal = contextlib.nullcontext if training.shares_process else training.rehearsal
         self._device = self.replicas.first.device
         self.mlp = PlainMlp.of(self.replicas.first) if training.uses_kernels else None
         self._forward: Callable[[], Any] = self.precision.forward
@@ -60,7 +82,9 @@ class Runner:
             yield replica
 
     def _on_copy(self, rows: Rows, seed: int, work: Callable[[Replica], Value]) -> Value:
-        return self._run(seed, work, lambda: self.copy(rows))
+        """Runs work that is no step of a node, so the user's records don't get it."""
+        with self._rehearsal():
+            return self._run(seed, work, lambda: self.copy(rows))
 
     @property
     def _runs_unseeded(self) -> bool:
@@ -87,6 +111,14 @@ class Runner:
         generators = [*(replica or self.replicas.first).inside.generators, *self._generators]
         with self.replicas.common.turn, self.precision.step(), torch_state.seeded(seed, self._device, generators):
             yield
+
+    def _batch(self, samples: Any, read: Callable[..., Batch], *arguments: Any) -> Batch:
+        """Returns `read(samples, *arguments)`, unless the batch has already been read."""
+        if not isinstance(samples, ReadBatch):
+            return read(samples, *arguments)
+        if samples.states is not None:
+            torch_state.set_states(self._generators, samples.states)
+        return samples.batch()
 
     def _pair(self, objective: Objective, batch: Batch) -> tuple[Any, Any]:
         return objective.pair(to_device(batch.collated(), self._device))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import math
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple, SupportsFloat
@@ -65,7 +66,8 @@ class Worker(Evaluator):
                 return loss, [], None, {}
 
         def step(replica: Replica, scale: float) -> Outcome:
-            outcome = self.train_step(replica, rows, self._batches.training(samples, place), wanted, scale)
+            batch = self._batch(samples, self._batches.training, place)
+            outcome = self.train_step(replica, rows, batch, wanted, scale)
             self.replicas.guards.after_step()
             return outcome
 
@@ -93,7 +95,8 @@ class Worker(Evaluator):
         """Returns the collated batch that `gradient` would train on."""
         if self._batches.train.is_in_memory:  # so reading draws no random numbers
             return self._batches.training(samples, place).collated()
-        return self._run(seed, lambda _: self._batches.training(samples, place).collated(), contextlib.nullcontext)
+        read = functools.partial(self._batch, samples, self._batches.training, place)
+        return self._run(seed, lambda _: read().collated(), contextlib.nullcontext)
 
     def count_work(self, rows: Rows, samples: numpy.ndarray) -> Counter:
         """Lists the operators of one step. The memory layout makes no difference to the simulated time."""
@@ -189,7 +192,7 @@ class Worker(Evaluator):
     ) -> SupportsFloat:
         size = self._micro_batch_size or batch.size
         mean, computed_loss = micro_batches.Mean(wanted), self._findings.computes_loss
-        for first, part in zip(range(0, wanted, size), batch.split(size)):
+        for first, part in zip(range(0, wanted, size), batch.micro_batches(size, wanted)):
             loss, terms = self._micro_batch_loss(replica, part, min(part.size, wanted - first))
             values.end_forward()
             if isinstance(weight := mean.add(loss.detach(), terms), Tensor) or weight:

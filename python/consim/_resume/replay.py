@@ -59,7 +59,8 @@ class Replay:
             work = work.for_scenario({**what, "set": {**what["set"], **keys}})
             rows = _Comparison(self, machine_of(work))
             with contextlib.suppress(_Enough):
-                summary = execute(dataclasses.replace(work, callbacks=[rows]), what, notes=notes, marker=marker)
+                work = dataclasses.replace(work, callbacks=[rows], is_replay=True)
+                summary = execute(work, what, notes=notes, marker=marker)
                 signals.raise_held()
                 if summary["status"] in (Status.FAILED, Status.INTERRUPTED):
                     raise _engine.InputError(summary["reason"])

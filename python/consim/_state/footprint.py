@@ -9,7 +9,8 @@ could change an object that it gets hold of outside the model:
 
 It doesn't follow local variables, so any `append` counts against every such list. It doesn't read libraries either:
 those in `_PURE` are trusted to change only what `_may_change` knows of, and the model's layers, the optimizer and
-metric objects to change only themselves. guards.py notes the changes that worker processes make nevertheless."""
+metric objects to change only themselves. Any other object of a library may change itself whenever it is used, unless
+`_STATELESS` lists it. guards.py notes the changes that worker processes make nevertheless."""
 
 from __future__ import annotations
 
@@ -42,6 +43,16 @@ _IMPURE = frozenset(
     "torch.hub torch.multiprocessing torch.profiler torch.utils.tensorboard time.sleep builtins.breakpoint "
     "builtins.eval builtins.exec builtins.globals builtins.input builtins.print builtins.__import__".split()
 )
+# The classes, and the packages of classes, whose objects change only if the code assigns to them or fills them.
+_STATELESS = frozenset(
+    "consim torch.Tensor torch.Size torch._C torch._dynamo torch._ops torch.amp.autocast_mode torch.autograd "
+    "torch.distributions torch.finfo torch.iinfo torch.layout torch.memory_format torch.nn.modules torch.nn.parameter "
+    "torch.nn.utils.rnn torch.return_types torch.utils._contextlib torch.utils.data.dataset torchvision PIL einops "
+    "numpy.ndarray numpy.memmap numpy.ma numpy.lib numpy.ufunc numpy.vectorize numpy._ArrayFunctionDispatcher "
+    "numpy.dtype numpy.dtypes numpy.finfo numpy.iinfo timm.data timm.loss abc argparse builtins collections.abc "
+    "collections.ChainMap collections.Counter collections.OrderedDict collections.UserDict collections.deque "
+    "contextlib dataclasses datetime decimal fractions inspect numbers operator pathlib re types typing".split()
+)
 _OUTPUT = frozenset(
     "dump mkdir save save_image savetxt savez savez_compressed tofile touch unlink write write_bytes write_text "
     "writelines".split()
@@ -52,7 +63,7 @@ _FROZEN = (tuple, frozenset, types.MappingProxyType)
 _OF_CONTAINERS = {name for kind in _CONTAINERS[:4] for name in dir(kind) if name[0] != "_"} - {
     name for kind in _FROZEN for name in dir(kind)
 } | {"shuffle", "insort", "setitem"}
-_OF_ARRAYS = {"at", "copyto", "fill", "out=", "put", "setitem", "shuffle"}
+_OF_ARRAYS = set("at batch_norm copyto fill instance_norm max_norm out= put setitem shuffle".split())
 _UFUNCS = {name for name, value in vars(numpy).items() if isinstance(value, numpy.ufunc)}
 _WRAPPED = (nn.Module, torch.utils.data.Dataset)
 _REGISTRIES = {name for name, value in vars(nn.Module()).items() if isinstance(value, (dict, set))}
@@ -79,19 +90,21 @@ class Footprint:
 
     Attributes:
         foreign: The names of what it uses that may have any effect, such as a file, a thread or a function.
-        has_output: Whether it may write to a file.
         names: The names of the variables and attributes in the code.
+        functions: The user's functions.
+        variables: The variables outside of objects that it assigns.
     """
 
     def __init__(self, shared: Mapping[str, Any], own: Mapping[str, Any], known: Footprint | None = None) -> None:
         """Searches the named objects. Each node has its own copy of those in `own`, and of the own ones of `known`."""
         self.foreign: list[str] = []
-        self.has_output = False
         self._own: dict[int, Any] = dict(known._own) if known else {}
         self._seen: dict[Any, Any] = {}  # the shared objects by `id`, and the variables that the code reads
         self._held: list[_Entry] = []  # mutable objects that it doesn't just read numbers or texts from
         self._assigned: dict[Any, str] = {}  # variables, with keys as in `_seen`
         self._handles: list[_Entry] = []  # objects of other libraries, which any use may change
+        self.functions: list[types.FunctionType] = []
+        self.variables = reach.Places()
         self._class_fields: list[tuple[type, str]] = []
         self.names: set[str] = set()
         self._stores: set[str] = set()  # the names of the attributes that it assigns
@@ -114,6 +127,10 @@ class Footprint:
             is_any = not self.names.isdisjoint(("getattr", "vars", "__dict__"))
             self._pending.extend(one for key, one in self._members if is_any or key in self.names)
             self._members = [(key, one) for key, one in self._members if not (is_any or key in self.names)]
+        if not self.names.isdisjoint(("type", "__class__", "classmethod")):  # `self.count += 1` changes no class
+            for kind, key in (one for one in self._class_fields if one[1] in self._stores):
+                self._assigned[id(kind)] = f"{kind.__name__}.{key}"
+                self.variables.attribute(f"{id(kind)}.{key}", kind, key)
 
     def changes(self, reader: Footprint | None = None) -> list[str]:
         """Returns the names of the shared objects and variables that the code may change, and that `reader` uses.
@@ -126,13 +143,11 @@ class Footprint:
             if reader and isinstance(one.value, nn.Module) and any(True for _ in one.value.parameters())
         ]
         found = [*self._assigned.items(), *((id(one.value), one.name) for one in objects)]
-        if not self.names.isdisjoint(("type", "__class__", "classmethod")):  # `self.count += 1` changes no class
-            found += [(id(kind), f"{kind.__name__}.{key}") for kind, key in self._class_fields if key in self._stores]
         return [name for key, name in found if reader is None or key in reader._seen]
 
-    def tensors(self) -> list[tuple[str, Tensor]]:
-        """Returns the shared tensors that the code gets hold of, by name."""
-        return [(one.name, one.value) for one in self._held if isinstance(one.value, Tensor)]
+    def changeable(self) -> tuple[list[Any], list[Any]]:
+        """Returns the shared objects that the code may change, and those of libraries, which may change their parts."""
+        return [one.value for one in self._held if self._may_change(one.value)], [one.value for one in self._handles]
 
     def _may_change(self, value: Any) -> bool:
         if isinstance(value, numpy.ndarray) and not self.names.isdisjoint(_UFUNCS):  # whose last argument is `out`
@@ -182,7 +197,7 @@ class Footprint:
     def _visit_object(self, entry: _Entry) -> None:
         value, name, is_own = entry
         kind = type(value)
-        is_stateful = isinstance(value, (Iterator, torch.optim.Optimizer)) and not is_own
+        is_stateful = (not is_own or hasattr(kind, "cache_info")) and _changes_itself(value)  # copies share a cache
         is_trusted = all(self._is_trusted(_name_of(base), is_own) for base in _libraries_of(kind))
         if is_stateful or not is_trusted or kind in (memoryview, types.GeneratorType):
             self.foreign.append(f"{name} (of type {kind.__name__})")
@@ -245,6 +260,7 @@ class Footprint:
         self._seen[id(function)] = function
         cells = dict(zip(function.__code__.co_freevars, function.__closure__ or ()))
         if not is_library_file(function.__code__.co_filename):
+            self.functions.append(function)
             self._add((function.__defaults__, function.__kwdefaults__), f"a default argument of {function.__name__}")
             self._read_code(function.__code__, function, cells)
             return
@@ -264,7 +280,6 @@ class Footprint:
         self.names.update("out=" for one in code.co_consts if type(one) is tuple and "out" in one)  # keywords
         for output in sorted(_OUTPUT.intersection(code.co_names))[:1]:
             self.foreign.append(f"{output}() in {function.__name__}")
-            self.has_output = True
         for place, one in enumerate(program):
             action, _, kind = one.opname.partition("_")
             if action == "INPLACE" or (one.opname == "BINARY_OP" and one.argrepr.endswith("=")):
@@ -284,6 +299,10 @@ class Footprint:
                 self._seen[key] = variables if kind == "GLOBAL" else cell
                 if action != "LOAD":
                     self._assigned[key] = one.argval
+                    if kind == "GLOBAL" and one.argval in variables:
+                        self.variables.item(one.argval, variables)
+                    elif kind == "DEREF" and _content_of(cell, reach.MISSING) is not reach.MISSING:
+                        self.variables.attribute(str(key), cell, "cell_contents")
                     continue
                 found = variables.get(one.argval, vars(builtins).get(one.argval))
                 self._follow(found if kind == "GLOBAL" else _content_of(cell), one.argval, program, place + 1)
@@ -303,6 +322,7 @@ class Footprint:
                 store = one if one.opname in _ATTRIBUTE_STORES else after if one.opname in ("COPY", "DUP_TOP") else None
                 if store and "ATTR" in store.opname and (inspect.ismodule(value) or callable(value)):
                     self._assigned[_key_of(value, store.argval)] = f"{name}.{store.argval}"
+                    self.variables.attribute(f"{id(value)}.{store.argval}", value, store.argval)
                 break
             if found is reach.MISSING:
                 break
@@ -321,10 +341,23 @@ def _in_place_functions() -> frozenset[str]:
 
 
 @functools.cache
-def _is_pure(name: str) -> bool:
+def _prefixes(name: str) -> frozenset[str]:
     parts = name.lstrip("_").split(".") if not name.startswith("__") else name.split(".")  # as for `_operator`
-    prefixes = {".".join(parts[:end]) for end in range(1, len(parts) + 1)}
-    return bool(prefixes & _PURE) and not prefixes & _IMPURE
+    return frozenset(".".join(parts[:end]) for end in range(1, len(parts) + 1))
+
+
+def _is_pure(name: str) -> bool:
+    return bool(_prefixes(name) & _PURE) and not _prefixes(name) & _IMPURE
+
+
+def _changes_itself(value: Any) -> bool:
+    """Whether using an object may change it, as it does an iterator, a defaultdict or a function with a cache."""
+    if isinstance(value, nn.Module):  # the layers that do so in their forward pass
+        own = vars(value)
+        if (own.get("track_running_stats") and value.training) or own.get("max_norm") is not None:
+            return True
+    is_listed = all(_prefixes(_name_of(one)) & _STATELESS for one in _libraries_of(type(value)))
+    return isinstance(value, Iterator) or not is_listed
 
 
 def _name_of(code: Any) -> str:
@@ -346,11 +379,11 @@ def _key_of(owner: Any, attribute: Any) -> Any:
     return (id(vars(owner)), attribute) if isinstance(owner, types.ModuleType) else id(owner)
 
 
-def _content_of(cell: Any) -> Any:
+def _content_of(cell: Any, default: Any = None) -> Any:
     try:
         return cell.cell_contents
     except ValueError:  # an empty cell
-        return None
+        return default
 
 
 def _wrapped_by(value: Any) -> tuple[Any, ...]:

@@ -166,8 +166,8 @@ def _foreign_leaves(replica: Replica, loss: Tensor) -> dict[int, Tensor]:
 
 
 _SHARED = (
-    "{} changes {}, which is outside the model, so all nodes share it, trial steps change it too, and checkpoints lack "
-    "it; if later steps depend on it, make it an attribute of the model"
+    "{} changes {}, which is outside the model, so all nodes share it, and checkpoints lack it; if later steps "
+    "depend on it, make it an attribute of the model"
 )
 _CREATED = (
     "model: {} was created during training, so consim neither updates nor mixes its parameters, although they get a "

@@ -52,11 +52,11 @@ class Change:
 class Containers:
     """The contents of containers at one moment."""
 
-    def __init__(self, containers: Iterable[Container]) -> None:
+    def __init__(self, containers: Iterable[Container], max_items: float = MAX_ITEMS) -> None:
         containers = list(containers)
         self._empty = [one for one in containers if len(one.holder) == 0]
         self._empty_holders = [one.holder for one in self._empty]
-        self._containers = [one for one in containers if 0 < len(one.holder) <= MAX_ITEMS]
+        self._containers = [one for one in containers if 0 < len(one.holder) <= max_items]
         self._live = [one.holder.values() if isinstance(one.holder, dict) else one.holder for one in self._containers]
         tables = [place for place, one in enumerate(self._containers) if _is_table(one)]
         self._places = [*range(len(self._live)), *tables]

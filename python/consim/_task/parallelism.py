@@ -6,32 +6,32 @@ objects, and lacks the threads behind writers and pools. So unless the user choo
 
 * Code that may have side effects gets a single worker, on the calling thread.
 * Otherwise all kinds of workers give bitwise the same results, and timings may decide.
-* A dataset that isn't self-contained is read in the calling process, whichever workers compute."""
+* A dataset that isn't self-contained is read in the calling process and in one order, whichever workers compute."""
 
 from __future__ import annotations
 
 import dataclasses
+import pickle
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import torch
 
 from consim._data.samples import Samples, UserSamples, bytes_of
-from consim._gradients import processes, remote_samples
+from consim._gradients import ordered_reading, processes
 from consim._gradients.runner import Setup
 from consim._gradients.worker import Worker
 from consim._loss.custom_metrics import accumulates
 from consim._state import reach
 from consim._state.footprint import Footprint
+from consim._state.rehearsal import Rehearsal
 from consim._state.replicas import Replicas, lock_of
-from consim._state.snapshot import Containers, is_dense
 from consim._task.task import Task
 from consim._torch import compat, torch_state
 from consim._torch.nested import as_containers, tensors_in
 
 _SECONDS_PER_WORKER = 1.0  # of computation; a fork and its first step take about a tenth of that
-_WATCHED_SIZE = 1 << 18  # larger tensors are weights or data
 
 
 @dataclasses.dataclass(frozen=True)
@@ -41,9 +41,8 @@ class Limits:
     side_effect: str = ""  # requires a single worker
     is_certain: bool = False  # whether worker processes would lose it, instead of just being unproven
     interference: str = ""  # a change by a callback or a rule, which requires a single worker too
-    reading: str = ""  # requires that the calling process reads the sets `read_by_caller`
-    read_by_caller: Mapping[str, Samples] = dataclasses.field(default_factory=dict)
-    allows_forks: bool = True
+    reading: str = ""  # requires that the calling process reads the sets `read_in_order`
+    read_in_order: Sequence[Samples] = ()
 
     @property
     def one_worker(self) -> str:
@@ -59,50 +58,43 @@ class Examination:
         shared = {task.objective.argument: task.loss, "optimizer": task.optimizer and task.optimizer.optimizer}
         with lock_of(task.model):
             self._code = Footprint({**shared, **task.metrics, "a global hook": compat.global_hooks()}, own)
-        self._task, self._before = task, self._hashes()
-
-    def _hashes(self) -> list[tuple[str, int]]:
-        """Libraries write to tensors without a trace in the user's code, as batch norm does to its statistics."""
-        tensors = ((name, one) for name, one in self._code.tensors() if one.device.type == "cpu" and is_dense(one))
-        return [(name, hash(bytes(bytes_of(one)))) for name, one in tensors if one.numel() <= _WATCHED_SIZE]
+        self._task, self.rehearsal = task, Rehearsal(self._code)
 
     def limits(self, training: Setup, companions: Mapping[str, Any]) -> Limits:
         """`companions` are the callbacks and the rule."""
-        guards = training.replicas.guards
+        code, sets, guards = self._code, self._task.data.sets, training.replicas.guards
+        data = {name: Footprint({name: one.contents}, {}, code) for name, one in sets.items()}
         changed = [*sum(guards.shared_changes(), []), *(one.name for one in guards.of_optimizer.changes())]
-        changed += [now[0] for before, now in zip(self._before, self._hashes()) if before != now]
-        return _limits(self._task, training, self._code, changed, Footprint(companions, {}, self._code))
+        effects = [f"a step changes {name}" for name in changed] + [f"a step uses {name}" for name in code.foreign]
+        effects += [f"a step may change {name}" for name in code.changes()]
+        effects += [f"reading {name} may change {one}" for name, found in data.items() for one in found.changes(code)]
+        reading = {}
+        for name, samples in sets.items():
+            if isinstance(samples, UserSamples):
+                reason, obstacle = _try_reading(samples, training, _memory_of(name, data))
+                effects += [f"{name} {obstacle}"] * bool(obstacle)
+                reading.update({name: reason} if reason else {})
+        others = Footprint(companions, {}, code)
+        interference = [name for reader in (code, *data.values()) for name in others.changes(reader)]
+        return Limits(
+            next(iter(effects), ""),
+            bool(changed or code.changes()),
+            next((f"a callback or the rule may change {name}" for name in interference), ""),
+            next(iter(reading.values()), ""),
+            [sets[name] for name in reading],
+        )
 
 
-def _limits(task: Task, training: Setup, code: Footprint, changed: list[str], others: Footprint) -> Limits:
-    data = {name: Footprint({name: one.contents}, {}, code) for name, one in task.data.sets.items()}
-    effects = [f"a step changes {name}" for name in changed] + [f"a step uses {name}" for name in code.foreign]
-    effects += [f"a step may change {name}" for name in code.changes()]
-    interference = [name for reader in (code, *data.values()) for name in others.changes(reader)]
-    reading, read_by_caller, allows_forks = [], {}, True
-    for name, found in data.items():
-        samples = task.data.sets[name]
-        effects += [f"reading {name} may change {one}" for one in found.changes(code)]
-        reasons = [f"{name} uses {one}" for one in found.foreign] + [f"{one} may change" for one in found.changes()]
-        reasons += [f"{name} depends on its process"] * ("getpid" in found.names)
-        if isinstance(samples, UserSamples):
-            effect, can_send = _try_reading(samples, training)
-            effects += [f"{name} {one}" for one in (effect, found.has_output and "may write to a file") if one]
-            reading += reasons
-            read_by_caller.update({name: samples} if reasons else {})
-            allows_forks &= can_send or not reasons
-    return Limits(
-        next(iter(effects), ""),
-        bool(changed or code.changes()),
-        next((f"a callback or the rule may change {name}" for name in interference), ""),
-        next(iter(reading), ""),
-        read_by_caller,
-        allows_forks and not (effects or interference),
-    )
+def _memory_of(name: str, data: Mapping[str, Footprint]) -> str:
+    """Returns why a set's samples may depend on its process or on what was read before, or ""."""
+    own = data[name]
+    changed = [*own.changes(), *(one for other in data.values() if other is not own for one in other.changes(own))]
+    reasons = [f"{name} uses {one}" for one in own.foreign] + [f"{one} may change" for one in changed]
+    return next(iter(reasons), f"{name} depends on its process" * ("getpid" in own.names))
 
 
-def _try_reading(samples: UserSamples, training: Setup) -> tuple[str, bool]:
-    """Reads one sample repeatedly. Returns what requires a single worker, or "", and whether it can be pickled."""
+def _try_reading(samples: UserSamples, training: Setup, reason: str) -> tuple[str, str]:
+    """Reads one sample repeatedly. Returns the reason for reading in order, and what requires a single worker."""
 
     def read(seed: int) -> list[Any]:
         with training.precision.step(), torch_state.seeded(seed, generators=training.shared_generators):
@@ -113,18 +105,18 @@ def _try_reading(samples: UserSamples, training: Setup) -> tuple[str, bool]:
 
     try:
         with samples.unopened():
-            first, before = contents(read(1)), Containers(samples.reach.containers)  # a cache is now filled
+            first = contents(read(1))
             training.watchdog.delegate().call(lambda: read(2))  # an in-place transform now changes other pixels
             second = read(1)
-            changed = [one.name for one in before.changes()]
     except Exception as error:  # the run reports it if the calling thread gets it too
-        return f"raises {type(error).__name__} in another thread", False
-    if changed or contents(second) != first:
-        return f"changes {changed[0] if changed else 'its samples'} whenever it is read", False
+        return reason, f"raises {type(error).__name__} in another thread"
+    if not (reason := reason or "reading a sample changes it" * (contents(second) != first)):
+        return "", ""
     try:
-        return "", bool(remote_samples.pickled(second))
+        pickle.loads(ordered_reading.pickled(second))
     except Exception:
-        return "", False
+        return reason, "has batches that can't be pickled"
+    return reason, ""
 
 
 def take_turns(replicas: Replicas) -> bool:
@@ -152,12 +144,12 @@ def _time_of_step(training: Setup, batch_size: int) -> float:
 def note_on_speed(limits: Limits, replicas: Replicas, workers: int, steps: float, can_fork: bool) -> str:
     """Returns what `processes=` would gain and change for `steps` steps in all, or "" if the limits cost little."""
     step, read = replicas.findings.fastest_step[0], replicas.findings.fastest_read
-    is_serial = bool(limits.one_worker) or (take_turns(replicas) and not limits.allows_forks)
+    is_serial = bool(limits.one_worker)
     serial = step + read if is_serial else read * bool(limits.reading)
     gain = serial * workers / (step + read)
     if not (gain >= 1.5 and steps * serial * (1 - 1 / gain) >= _SECONDS_PER_WORKER):
         return ""
-    cause = f"one worker computes all steps, since {limits.one_worker or limits.reading}"
+    cause = f"one worker computes all steps, since {limits.one_worker}"
     if not is_serial:
         cause = f"the calling process reads one batch at a time, since {limits.reading}"
     ways = []

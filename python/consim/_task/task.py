@@ -68,6 +68,7 @@ class Options:
     threads: int | None = None  # the cores, if known; with `in_processes`, the number of processes
     requested_threads: int = 0  # the argument `threads`, if it was given
     is_automatic: bool = True  # whether the argument `processes` is missing
+    is_replay: bool = False  # whether the run only repeats stored steps, to compare them
     companions: dict[str, Any] = dataclasses.field(default_factory=dict)  # the callbacks and the rule, by argument
 
 

@@ -57,7 +57,7 @@ class Timing:
         with task.train.unopened():
             batch = self._batches.plain(numpy.asarray(samples))
             parts = [one.collated() for one in ([batch] if size is None else batch.split(size))]
-        with precision.step(), skeleton(task.model, task.loss, task.params) as replica:
+        with self._runner.rehearsal(), precision.step(), skeleton(task.model, task.loss, task.params) as replica:
             round_hooks.call(replica, round_hooks.START)
             for module in replica.model.modules():
                 if isinstance(module, Arranged):  # as in `Worker.count_work`

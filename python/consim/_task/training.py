@@ -38,6 +38,7 @@ from consim._data.batches import Batches, Settings
 from consim._data.samples import UserSamples
 from consim._gradients import kernels, processes
 from consim._gradients.nodes import LocalNodes, Nodes
+from consim._gradients.ordered_reading import OrderedWorker
 from consim._gradients.plain_mlp import PlainMlp
 from consim._gradients.watchdog import Delegated, Watchdog
 from consim._gradients.worker import Worker
@@ -86,9 +87,16 @@ class Runner:
         self.evaluated: list[Rows] | None = None  # a list receives the averaged model of each evaluation
         self.is_parallel = False
         self.pools: weakref.WeakSet[processes.Pool] = weakref.WeakSet()
-        self.examination: parallelism.Examination | None = None  # None for a built-in model
         self._watchdog: Watchdog | None = None
-        self._cleanup = contextlib.ExitStack()
+        self.cleanup = contextlib.ExitStack()
+
+    @functools.cached_property
+    def examination(self) -> parallelism.Examination | None:
+        return None if self.is_built_in else parallelism.Examination(self.task)
+
+    def rehearsal(self) -> contextlib.AbstractContextManager[None]:
+        """Hides the side effects of calls that are no steps of the run."""
+        return self.examination.rehearsal() if self.examination else contextlib.nullcontext()
 
     def start(self, **settings: Any) -> Training | timing.Timing:
         given = Settings(**settings)
@@ -101,12 +109,13 @@ class Runner:
                 return Training(self, settings)
             except RepeatTrial:
                 pass
-            except RuntimeError as error:
+            except Exception as error:
                 if self.task.objective.argument == "step" and "through the graph a second time" in str(error):
                     raise _engine.InputError(_SECOND_BACKWARD) from error
-                if not (self.findings.shares_frozen and "not resizable" in str(error)):
+                if self.findings.shares_frozen and "not resizable" in str(error):
+                    self.findings.shares_frozen = False
+                elif not (self.examination and self.examination.rehearsal.unmute()):
                     raise
-                self.findings.shares_frozen = False
             self.close()
 
     def keep_state(self, shapes: Mapping[str, Sequence[int]]) -> None:
@@ -136,9 +145,9 @@ class Runner:
             task = self.task
             function = task.optimizer and task.optimizer.optimizer
             self.replicas = Replicas(task.model, loss, torch.device(task.device), self.findings, task.params, function)
-            self._cleanup.callback(self.replicas.close)
+            self.cleanup.callback(self.replicas.close)
             generators = [*self.replicas.first.inside.generators, *self.shared_generators()]
-            self._cleanup.enter_context(torch_state.generators_kept(generators))
+            self.cleanup.enter_context(torch_state.generators_kept(generators))
         return self.replicas
 
     def shared_generators(self) -> list[Any]:
@@ -177,7 +186,7 @@ class Runner:
             self._watchdog.close()
         for pool in list(self.pools):
             pool.close()
-        self._cleanup.close()
+        self.cleanup.close()
         self.replicas = self.plan = self._watchdog = None
 
 
@@ -200,7 +209,7 @@ class Training:
         cores = runner.options.threads or 2 * threads
         self._workers = cores if runner.options.in_processes else max(1, cores // threads)
         self.local_nodes: LocalNodes | None = None
-        self.shares_process, self.watchdog = False, runner.watchdog
+        self.shares_process, self.watchdog, self.rehearsal = False, runner.watchdog, runner.rehearsal
         with self.precision.step():
             processes.start_autograd()
             if threads > 1:  # some CPU kernels would add in the order in which their threads arrive
@@ -213,10 +222,11 @@ class Training:
             recipe = task.optimizer
             self.optimizer = Optimizer(recipe, self.replicas, runner.learning_rate, threads) if recipe else None
             self._holds_rows = choice.holds_rows(runner.options.backend, self.replicas.first)
-            with task.train.unopened(), heap.without_holes(self._largest_parameter):
+            with task.train.unopened(), heap.without_holes(self._largest_parameter), self.rehearsal():
                 self._plan = runner.plan = self._choose_plan(settings)
         self.uses_kernels, self.in_processes, self._reserved = self._plan.uses_kernels, self._plan.in_processes, 0
-        self.read_by_caller = self._plan.limits.read_by_caller if runner.options.is_automatic else {}
+        is_ordered = not (self._plan.limits.one_worker or runner.options.in_processes)
+        self._ordered = self.batches.sources_in(self._plan.limits.read_in_order * is_ordered)
         if self.optimizer:
             runner.client_state.reject_stale_context(self.optimizer.reads)
             self._reserved = choice.place_optimizer(self.optimizer, self.replicas.first, settings.nodes)
@@ -241,6 +251,7 @@ class Training:
             numerics=" in use" * self.uses_kernels + calls + ", device backend" * self._holds_rows,
             in_processes=self.in_processes,
             needs_calling_thread=self._runner.options.is_automatic and bool(self._plan.limits.one_worker),
+            reads_in_order=bool(self._ordered),
             maps_rows=self.replicas.maps_rows and not self._holds_rows,
             moves_gradients=bool(self.replicas.moves_gradients),
             buffer_owners=self._runner.client_state.owners(first),
@@ -253,7 +264,7 @@ class Training:
             epoch = len(self.batches.train) // self._settings.nodes // self._settings.batch_size
             self.optimizer.check_unit([epoch, rounds.length(0)])
         if self._settings.keeps_last_batch:
-            with self._runner.task.train.unopened():
+            with self._runner.task.train.unopened(), self.rehearsal():
                 trial.check_single_samples(self, rounds, self._settings.batch_size)
 
     def write_initial(self, row: numpy.ndarray) -> None:
@@ -274,6 +285,8 @@ class Training:
 
     def start_nodes(self, nodes: int) -> None:
         self._pool.close()
+        if self._runner.options.is_replay:
+            self._runner.cleanup.enter_context(self.rehearsal())
         self.replicas.common.spare_rows.clear()
         self.replicas.common.rounds = self._rounds
         heap.release()  # that of the trial steps, which other threads and processes can't reuse
@@ -334,7 +347,7 @@ class Training:
     def _prefers_processes(self, workers: int) -> bool:
         rounds, modules = self._rounds, self.replicas.first.inside.modules.values()
         is_compiled = any(map(compat.is_compiled, modules))  # each process would compile it again
-        if rounds is None or self._has_fast_path or is_compiled or not self._plan.limits.allows_forks:
+        if rounds is None or self._has_fast_path or is_compiled or self._plan.limits.one_worker:
             return False
         with self.precision.step():
             is_long = parallelism.is_long(self, rounds.steps * rounds.nodes / workers, self._settings.batch_size)
@@ -348,9 +361,14 @@ class Training:
 
     def make_worker(self) -> Any:
         """Returns a Worker, or an object that forwards its methods."""
+        if self._only_worker:
+            return self._only_worker
+        worker: Any
         if self._may_block:
-            return Delegated(self.watchdog, self.watchdog.call(self.make_local_worker))
-        return self._only_worker or (self._pool.make_worker() if self.in_processes else self.make_local_worker())
+            worker = Delegated(self.watchdog, self.watchdog.call(self.make_local_worker))
+        else:
+            worker = self._pool.make_worker() if self.in_processes else self.make_local_worker()
+        return OrderedWorker(self, worker, self._ordered, self._runner.is_parallel) if self._ordered else worker
 
     def make_local_worker(self) -> Worker:
         torch.get_num_threads()  # a thread's first such call resets it to the last count that any thread has set
@@ -361,7 +379,7 @@ class Training:
     def count_work(self, samples: list[int]) -> list[Call]:
         """Lists the operators of one training step on these samples."""
         with self._runner.task.train.unopened(), heap.without_holes(self._largest_parameter):
-            with out_of_memory.explained(len(samples)):
+            with out_of_memory.explained(len(samples)), self.rehearsal():
                 worker = self._dry_worker() or Worker(self)
                 counter = worker.count_work(self.replicas.initial_rows(), numpy.asarray(samples))
         for note in [] if self._runner.has_step_time else counter.notes:
@@ -382,8 +400,6 @@ class Training:
             return Plan(False, None, False)
         if runner.plan and not self.optimizer:
             return runner.plan
-        if not (runner.is_built_in or runner.examination):
-            runner.examination = parallelism.Examination(runner.task)
         self.uses_kernels = options.allows_kernels and self._suits_kernels()
         size = 2 if runner.is_built_in else settings.batch_size  # enough for batch norm
         batch = trial.read_batch(self, min(size, len(self.batches.train)))
@@ -393,14 +409,14 @@ class Training:
         self.uses_kernels = self.uses_kernels and self._suits_kernels()
         if self.uses_kernels and not (runner.is_built_in or PlainMlp.of(self.replicas.first)):
             self.uses_kernels = trial.kernels_agree(self, batch, gradient)  # the native build always uses them
+        limits = runner.examination.limits(self, options.companions) if runner.examination else parallelism.Limits()
         # On a CPU, the code of a custom Dataset keeps its parallel workers.
         task = runner.task
         suits_cpu = (options.backend, task.device) == ("auto", "cpu") and not isinstance(task.train, UserSamples)
         batching = None
         if options.allows_kernels and (self._holds_rows or suits_cpu):
-            batching = choice.find_batching(self, settings.batch_size, settings.nodes, self._holds_rows)
-        limits = runner.examination.limits(self, options.companions) if runner.examination else parallelism.Limits()
-        may_fork = options.in_processes is None and self._workers > 1 and not self._holds_rows and limits.allows_forks
+            batching = choice.find_batching(self, settings, self._holds_rows, limits.side_effect)
+        may_fork = options.in_processes is None and self._workers > 1 and not (self._holds_rows or limits.one_worker)
         wants_processes = options.in_processes or (may_fork and parallelism.take_turns(self.replicas))
         in_processes = wants_processes and processes.can_train_in_forks()
         if options.in_processes and not in_processes:

@@ -173,15 +173,6 @@ def set_states(generators: Sequence[Any], states: Sequence[Any]) -> None:
 
 
 @contextlib.contextmanager
-def restored(generators: Sequence[Any], states: Sequence[Any]) -> Iterator[None]:
-    """Like `seeded`, but continues from the result of `states_of`."""
-    with alone():
-        _generator_lock.states = None
-        set_states(generators, states)
-        yield
-
-
-@contextlib.contextmanager
 def generators_kept(generators: Sequence[Any]) -> Iterator[None]:
     """Restores the caller's own generators afterwards."""
     with contextlib.ExitStack() as restoring:
