@@ -48,9 +48,7 @@ class Context:
     def is_trial(self) -> bool:
         """Whether the call belongs to the trial steps, with which consim examines a copy of the model before a run.
 
-        Their results are discarded, so code that writes to files or to objects outside the model should skip that."""
-        if (read := _read.get()) is not None:
-            read.add("is_trial")
+        consim hides them from your files, loggers and variables, but not from a database, a socket or a queue."""
         return self._is_trial
 
     @property

@@ -182,7 +182,7 @@ def test_no_cache_of_the_user_keeps_a_skipped_tensor():
     for step in (memoizes, fills):
         consim.profile(SCENARIO, **with_step(step))
     assert table().tolist() == [i + 0.5 for i in range(idioms.WIDTH)]
-    assert all((one > 0).all() for one in [*features.values(), bank])
+    assert (features, bank.count_nonzero()) == ({}, 0)
 
 
 def test_activations_may_exceed_the_memory_of_the_machine():

@@ -192,7 +192,7 @@ class Equality(InFolder):
         recipe = self.imported({"edited_of_test.py": text})
         for edit in ("return 30", "return ("):
             pathlib.Path("edited_of_test.py").write_text(text.replace("return 2", edit))
-            with pool() as fresh, mock.patch.dict(sys.modules):
+            with pool() as fresh:
                 del sys.modules["edited_of_test"]
                 fresh.submit(int).result()
                 sys.modules["edited_of_test"] = recipe

@@ -96,7 +96,7 @@ class Training(unittest.TestCase):
             consim.run(SCENARIO, model=MODEL, step=step, train=client, test=(X, Y), set=keys, threads=1)
         self.assertEqual(loaded[:300], list(range(300)))
         self.assertGreater(len(trained), 15)
-        self.assertEqual(set(loaded[300:]) - {0}, trained - {0})
+        self.assertEqual(set(loaded[300:]), trained | {0, 75, 150, 225})  # and those of the trial batch
 
     def test_a_function_that_draws_its_samples_is_called_once(self):
         def drawn(node):

@@ -26,8 +26,6 @@ SCENARIO = {
     "run": {"steps": 6, "evaluate_every_steps": 3},
 }
 WORDS = [[f"w{(7 * i + 13 * j) % 300}" for j in range(6)] for i in range(96)]
-LISTED = subprocess.check_output([os.environ["CONSIM_PROGRAM"], "list", "algorithms"], text=True)
-KINDS = sorted({line.split()[0] for line in LISTED.splitlines()} - {"library", "given"})
 TEST = torch.eye(6), torch.arange(6) % 3
 
 
@@ -124,14 +122,14 @@ def test_so_do_the_other_readers_of_a_run(make, keys):
 
 
 @forks
-@pytest.mark.parametrize("kind", KINDS)
-def test_every_algorithm_reads_in_one_order(kind):
-    keys = {
-        "algorithm.kind": kind,
-        **({"algorithm.period": 2} if kind in PERIODIC.split() else {}),
-        **NEEDS.get(kind, {}),
-    }
-    assert outcome(counted, 0.2, keys, threads=3)[0] == outcome(counted, 0.2, keys, threads=1)[0]
+def test_every_algorithm_reads_in_one_order():
+    listed = subprocess.check_output([os.environ["CONSIM_PROGRAM"], "list", "algorithms"], text=True)
+    kinds = sorted({line.split()[0] for line in listed.splitlines()} - {"library", "given"})
+    assert len(kinds) > 30
+    for kind in kinds:
+        period = {"algorithm.period": 2} if kind in PERIODIC.split() else {}
+        keys = {"algorithm.kind": kind, **period, **NEEDS.get(kind, {})}
+        assert outcome(counted, 0.2, keys, threads=3)[0] == outcome(counted, 0.2, keys, threads=1)[0], kind
 
 
 @forks

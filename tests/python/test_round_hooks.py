@@ -387,28 +387,25 @@ class Notes(unittest.TestCase):
         model.on_round_begin = model.on_round_end
         self.assertRaisesRegex(consim.InputError, "did you mean on_round_start", run, self.FEDAVG, model=model)
 
-    def test_trial_calls_that_may_leave_a_trace_name_their_hook(self):
-        kept = {}
+    def test_trial_calls_leave_no_trace(self):
+        kept = []
 
         class InFile(nn.Linear):
             def on_round_end(self, context):
                 self._store(context.client)
 
             def _store(self, client):
-                torch.save(self.state_dict(), f"{self.folder}/{client}.pt")
+                torch.save(self.state_dict(), f"{self.folder}/{len(os.listdir(self.folder))}-{client}.pt")
 
         class InMemory(nn.Linear):
             def on_round_start(self, context):
-                kept[context.client] = self.bias.clone()
-
-        class Printing(nn.Linear):
-            def on_round_end(self, context):
-                print("" * len(kept), end="")
+                kept.append(context.client)
 
         with tempfile.TemporaryDirectory() as InFile.folder:
-            self.assertIn("on_round_end also runs in the trial", notes_of(run(self.FEDAVG, model=InFile(4, 3))))
-        self.assertRegex(notes_of(run(self.FEDAVG, model=InMemory(4, 3))), "on_round_start also .* changes kept")
-        self.assertEqual(notes_of(run(self.FEDAVG, model=Printing(4, 3))), "")
+            self.assertEqual(notes_of(run(self.FEDAVG, model=InFile(4, 3))), "")
+            self.assertEqual(len(os.listdir(InFile.folder)), 3 * NODES)  # three rounds
+        run(self.FEDAVG, model=InMemory(4, 3))
+        self.assertEqual(sorted(kept), sorted(3 * [*range(NODES)]))
 
     def test_the_context_marks_trial_steps(self):
         def log(folder, name, context):

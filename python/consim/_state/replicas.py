@@ -15,7 +15,7 @@ import torch
 from torch import Tensor, nn
 
 from consim._output.state_dicts import LOSS
-from consim._state import hook_traces, loan, reach, round_hooks
+from consim._state import loan, reach, round_hooks
 from consim._state.archive import Vocabulary
 from consim._state.attributes import Attributes
 from consim._state.findings import Findings
@@ -160,8 +160,7 @@ class Replicas:
         """Changes only the replica's attributes, so that trial steps on these rows can be compared."""
         if self.has_round_hooks:
             copies = rows._replace(parameters=tensor_of(rows.parameters).clone(), state=rows.state.copy())
-            with hook_traces.noted(replica, name, self.outside):
-                self.call_round_hook(replica, copies, name, seed=0)
+            self.call_round_hook(replica, copies, name, seed=0)
 
     @contextlib.contextmanager
     def temporary(self, rows: Rows) -> Iterator[Replica]:
