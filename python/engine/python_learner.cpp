@@ -109,7 +109,10 @@ class PythonWorker final : public sim::LearnerWorker {
         hessian_product_(worker.attr("hessian_product")) {}
 
   void end_early_if(sim::IsStopped is_stopped) override { is_stopped_ = std::move(is_stopped); }
-  void choose_model(const sim::ModelChoice& choice) override { choice_ = choice; }
+  void choose_model(const sim::ModelChoice& choice) override {
+    choice_ = choice;
+    after_read_ = {};  // the task before may have needed no call for its last part
+  }
   void after_next_read(const std::function<void()>& function) override { after_read_ = function; }
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {

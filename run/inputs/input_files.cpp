@@ -11,6 +11,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <utility>
 #include <variant>
 
@@ -261,8 +262,10 @@ std::vector<Difference> changed_inputs(const std::string& stored, const Scenario
   const auto is_stored = [&](const std::string& text) { return stored.contains(text); };
   InputFiles inputs = inputs_of(scenario);
   inputs.append_range(imports_in(stored, scenario));
+  std::set<std::string> paths;  // an import may be listed twice
   for (const InputFile& input : inputs)
-    if (is_stored(" " + input.label() + "\n") && !is_stored(line_of(input)))
+    if (is_stored(" " + input.label() + "\n") && !is_stored(line_of(input)) &&
+        (input.key != kImportKey || paths.insert(input.path).second))
       changed.push_back({input.key, "another version of " + input.path, "the current one"});
   return changed;
 }

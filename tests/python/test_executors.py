@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import functools
 import importlib
 import multiprocessing
 import os
@@ -103,6 +104,41 @@ class Pickling(InFolder):
         (pickler := pickling.Pickler()).dump(part)
         self.assertTrue(pickler.stream.tell() < 1000 and not pickler.buffers)
         self.assertEqual((type(own := sent(part)), own[1], len(own)), (numpy.memmap, 5001, 5000))
+
+
+# With the values that its test sets, `loss` multiplies the outputs by 2 · 3 · 0.5 · 1.5 · 2 = 9.
+PROJECT = """
+import dataclasses, enum, functools, pathlib, pickle, torch
+RATE, REGISTRY = 1.0, {}
+
+@dataclasses.dataclass
+class Config:
+    scale: float = 1.0
+CONFIG = Config()
+
+class Planet(enum.Enum):
+    MARS = (2, "red")
+    def __init__(self, moons, color): self.moons = moons
+
+class Named:
+    def __init_subclass__(cls, name): REGISTRY[name] = cls
+class Doubling(Named, name="double"):
+    factor = 2.0
+    def apply(self, x): return self.factor * x
+
+@functools.cache
+def settings(): return {"gain": 1.0}
+
+@functools.singledispatch
+def number(value): return float(value) * CONFIG.scale / dataclasses.asdict(CONFIG)["scale"]
+number(1)
+
+def loss(outputs, targets):
+    import lazy_of_test
+    planet = pickle.loads(pathlib.Path("planet").read_bytes())
+    scale = REGISTRY["double"]().apply(settings()["gain"]) * lazy_of_test.rate() * CONFIG.scale
+    return torch.nn.functional.cross_entropy(number(scale * planet.moons * (planet is Planet.MARS)) * outputs, targets)
+"""
 
 
 @forks
@@ -225,6 +261,16 @@ class Equality(InFolder):
             found.add(tuple(self.assert_equal_sweeps(loss=recipe.loss)))
         self.assertEqual(len(found), 4)
 
+    def test_the_usual_constructs_of_a_project(self):
+        project = self.imported({"project_of_test.py": PROJECT})
+        pathlib.Path("lazy_of_test.py").write_text("import project_of_test\ndef rate(): return project_of_test.RATE")
+        self.addCleanup(sys.modules.pop, "lazy_of_test", None)
+        pathlib.Path("planet").write_bytes(pickle.dumps(project.Planet.MARS))
+        project.settings()["gain"], project.Doubling.factor, project.RATE, project.CONFIG.scale = 2.0, 3.0, 0.5, 1.5
+        found = self.assert_equal_sweeps(loss=project.loss, seeds=(1, 2))
+        scaled = sweep("scaled", loss=lambda outputs, targets: F.cross_entropy(9 * outputs, targets), seeds=(1, 2))
+        self.assertEqual([loss for _, loss in found], [loss for _, loss in scaled[0]])
+
     def test_many_clients_need_no_file_descriptors(self):
         clients = [(X.roll(i, 0)[:4], DATA[1].roll(i, 0)[:4]) for i in range(300)]
         federation = {"topology": {"family": "complete", "nodes": 3}, "cluster": {"clients": len(clients)}}
@@ -282,6 +328,13 @@ def open_log():
     LOG = open("own.log", "a")
 
 
+SCALES = {}
+
+
+def fill_scales(scale):
+    SCALES["outputs"] = scale
+
+
 class Background:
     """Passes lines to a thread, as a SummaryWriter does."""
 
@@ -314,6 +367,15 @@ class Records(InFolder):
         with pool(initializer=open_log) as executor:
             sweep("own", executor, loss=logging_loss)
         self.assertEqual(pathlib.Path("own.log").read_text(), expected)
+
+    def test_what_an_initializer_fills_stays(self):
+        def loss(outputs, targets):
+            return F.cross_entropy(SCALES.get("outputs", 1) * outputs, targets)
+
+        with pool(initializer=functools.partial(fill_scales, 3)) as executor:
+            found = sweep("pool", executor, loss=loss)
+        with mock.patch.dict(SCALES, outputs=3):
+            self.assertEqual(found, sweep("here", loss=loss))
 
     def test_an_object_with_a_thread_is_rejected_by_name(self):
         log = Background()
@@ -368,6 +430,11 @@ class Tasks(InFolder):
                 consim.sweep(QUADRATIC, axes={"seed": range(seeds)}, output_dir=folder, executor=executor, **options)
         self.assertEqual(notes, [])
         return found
+
+    def test_what_is_no_executor_is_rejected(self):
+        for executor in (2, concurrent.futures.ProcessPoolExecutor):
+            with self.assertRaisesRegex(consim.InputError, "executor: found .*; expected an object"):
+                consim.sweep(QUADRATIC, output_dir="results", executor=executor)
 
     def test_the_runs_on_a_pool_share_the_cores(self):
         with concurrent.futures.ThreadPoolExecutor(3) as threads:

@@ -17,16 +17,18 @@ pytestmark = [
 FILES = {
     "scripts/train.py": """
 import os, sys, torch.distributed as dist, consim, early
+from parts import layer
 sys.path.append(os.path.join(sys.path[0], "..", "library"))
 import shared
 dist.init_process_group("gloo")
 import late
-consim.log(value=early.VALUE + shared.VALUE + late.VALUE)
+consim.log(value=early.VALUE * layer.VALUE + shared.VALUE + late.VALUE)
 consim.end_step()
 """,
     "scripts/early.py": "VALUE = 1",
     "scripts/late.py": "VALUE = 1",
-    "scripts/plots.py": "VALUE = 1",
+    "scripts/parts/layer.py": "VALUE = 1",
+    "library/plots.py": "VALUE = 1",
     "library/shared.py": "VALUE = 1",
 }
 
@@ -59,11 +61,12 @@ def test_an_edited_module_is_named_also_after_a_move(tmp_path, monkeypatch):
 
 
 def test_the_callers_modules_neither_count_nor_replace_the_files(monkeypatch):
-    monkeypatch.syspath_prepend("scripts")
-    for name in ("plots", "early"):
+    for folder in ("scripts", "library"):
+        monkeypatch.syspath_prepend(folder)
+    for name in ("plots", "early", "shared", "parts", "parts.layer"):
         importlib.import_module(name).VALUE = 100
         monkeypatch.setitem(sys.modules, name, sys.modules.pop(name))  # removes it after the test
     assert value() == 3
     written = pathlib.Path("out/seed=1.h5").stat().st_mtime_ns
-    pathlib.Path("scripts/plots.py").write_text("VALUE = 10")
+    pathlib.Path("library/plots.py").write_text("VALUE = 10")
     assert (value(), pathlib.Path("out/seed=1.h5").stat().st_mtime_ns) == (3, written)

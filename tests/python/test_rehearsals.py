@@ -6,6 +6,7 @@ import csv
 import io
 import linecache
 import logging
+import os
 import pathlib
 import types
 import warnings
@@ -118,6 +119,25 @@ def own_logger(stack):
 
 
 @recorder
+def setup_on_first_use(stack):
+    state = types.SimpleNamespace(file=None, is_ready=False)
+
+    def write_header():
+        state.file.write("loss\n")
+
+    def record(value):
+        if not state.is_ready:
+            os.mkdir("logs")
+            state.is_ready = True
+        if state.file is None:
+            state.file = stack.enter_context(open("logs/log", "a", buffering=1))
+            write_header()
+        state.is_ready and print(value, file=state.file)
+
+    return record, lambda: lines("logs/log") - 1
+
+
+@recorder
 def object_of_a_library(stack):
     norm = nn.BatchNorm1d(4)
     return lambda value: norm(X), lambda: norm.num_batches_tracked.item()
@@ -186,10 +206,19 @@ def test_the_records_are_the_losses_of_the_run():
 
 
 def test_checking_stored_runs_leaves_none():
-    record, count = file_by_path(None)
+    def step(model, batch):
+        weight = torch.full((), 3.0)
+        torch.log(weight, out=weight)  # which is no logging
+        if model.training:
+            append(0)
+            with open("status", "w") as file:
+                file.write("training")
+        return weight * F.cross_entropy(model(batch[0]), batch[1])
+
+    append, count = file_by_path(None)
     for _ in range(2):
-        consim.sweep(SCENARIO, axes={"seed": [1, 2]}, output_dir="out", resume=True, **task(step=step_with(record)))
-        assert count() == 2 * CALLS
+        consim.sweep(SCENARIO, axes={"seed": [1, 2]}, output_dir="out", resume=True, **task(step=step))
+        assert (count(), pathlib.Path("status").read_text()) == (2 * CALLS, "training")
 
 
 def test_a_forward_pass_and_a_cell_of_a_notebook_are_covered(monkeypatch):

@@ -84,6 +84,8 @@ EDITS = {
     "late default": (PENALTY % "(context.step > 15) * mu").replace("context)", "context, mu=0.$)"),
     "late partial": (PENALTY % "(context.step > 15) * mu").replace("context)", "context, mu)")
     + "step = functools.partial(step, mu=0.$)",
+    "late enum": "import enum\nMu = enum.Enum('Mu', 'A B')"
+    + (PENALTY % "(context.step > 15) * mu.value / 10").replace("context)", "context, mu=Mu($))"),
     "loss module": "loss = nn.CrossEntropyLoss(torch.tensor([1.0, $]))",
     "weights": "nn.init.constant_(model[1].bias[:1], $)",
     "frozen weights": "model[0].requires_grad_(False); model[0].weight.mul_($)",

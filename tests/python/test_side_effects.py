@@ -239,6 +239,19 @@ def function_with_a_cache(stack):
 
 
 @entry
+def method_that_the_model_holds(stack):
+    class Recording(nn.Linear):
+        def forward(self, x):
+            self.record(len(x))
+            return super().forward(x)
+
+    torch.manual_seed(0)
+    sizes, model = [], Recording(6, 3)
+    model.record = sizes.append
+    return {"model": model}, lambda: sizes
+
+
+@entry
 def meter(stack):
     class Meter(nn.Module):
         def __init__(self):

@@ -108,8 +108,8 @@ def remove_abandoned(folder: pathlib.Path) -> None:
 class _Pickler(modules.Pickler):
     """Leaves pipes and shared tensors in `passed`, since only the executor's own pickler keeps them connected."""
 
-    def __init__(self, found: Mapping[str, Any], stand_ins: Mapping[int, Any]) -> None:
-        super().__init__(found, stand_ins)
+    def __init__(self, stand_ins: Mapping[int, Any]) -> None:
+        super().__init__(stand_ins)
         self.passed: dict[int, Any] = {}
 
     def persistent_id(self, value: Any) -> Any:
@@ -126,26 +126,26 @@ class _WithoutCode(_Pickler):
 
 def _pickled(arguments: Mapping[str, Any]) -> _Pickler:
     """Tries again without the variables that can't be pickled. Raises Rejection if an argument itself can't be."""
-    found, own = modules.of_user(), dict[int, modules.Own]()
+    own: dict[int, modules.Own] = {}
     while True:
         try:
-            (pickler := _Pickler(found, own)).dump_with_modules(arguments)
+            (pickler := _Pickler(own)).dump_with_modules(arguments)
             return pickler
         except Exception as error:
             variables = [(key, one) for key, one in pickler.variables() if id(one) not in own]
             others, known = {id(one): 0 for _, one in variables}, len(own)
             for key, one in variables:
-                if _fails(_WithoutCode(found, {**others, **own, id(one): None}), one):
+                if _fails(_WithoutCode({**others, **own, id(one): None}), one):
                     own[id(one)] = key
             if len(own) == known:
-                name = next((name for name, one in arguments.items() if _fails(_Pickler(found, own), one)), "your code")
+                name = next((name for name, one in arguments.items() if _fails(_Pickler(own), one)), "your code")
                 advice = "pass a function that returns the model" if name == "model" else modules.ADVICE
                 raise Rejection(f"executor: {name} can't be sent to a worker: {error}; {advice}") from error
 
 
 def _fails(pickler: _Pickler, value: Any) -> bool:
     try:
-        pickler.dump_with_modules(value)
+        pickler.dump(value)
     except Exception:
         return True
     return False
@@ -208,17 +208,15 @@ class _Packed:
             return self.passed[key] if isinstance(key, int) else receiver.find(key)
 
         try:
-            (arguments, *whole), copies = pickling.loads(self.stream, self.path, self.spans, find)
+            (arguments, *pairs), copies = pickling.loads(self.stream, self.path, self.spans, find)
         except Rejection:
             raise
         except Exception as error:
             raise Rejection(
                 f"executor: a worker can't unpickle the arguments: {type(error).__name__}: {error}; it needs the same "
-                "versions of Python and of your libraries, and access to output_dir"
+                "version of Python, and access to your modules and to output_dir"
             ) from error
-        for variables, values in whole:
-            variables.update(values)
-        receiver.keep_initialized()
+        receiver.assign(pairs)
         linecache.cache.update({file: (0, None, lines, file) for file, lines in self.sources.items() if lines})
         settings.apply_to_pytorch(arguments.pop(_OF_PYTORCH), stack)
         return arguments, copies

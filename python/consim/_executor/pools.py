@@ -26,6 +26,7 @@ GUARD = (
     'the start methods "spawn" and "forkserver" import the script in each worker, so it must create the pool and call '
     'consim under `if __name__ == "__main__":`'
 )
+_FILLING = ("add", "append", "extend", "setdefault", "update")
 _MAX_DEPTH = 10  # of the references from an object to its thread
 
 
@@ -41,9 +42,11 @@ def start_method(executor: Any) -> str:
 
 
 def prepare(executor: Any) -> None:
-    """Rejects a script that a worker is importing. Starts a pool that forks, before planning runs the user's code.
+    """Rejects what is no executor, and a script that a worker is importing. Starts a pool that forks.
 
-    That code may start threads, which a fork wouldn't have."""
+    Call it before planning runs the user's code, which may start threads that a fork wouldn't have."""
+    if executor is not None and (isinstance(executor, type) or not hasattr(executor, "submit")):
+        raise _engine.InputError(f"executor: found {executor!r}; expected an object such as ProcessPoolExecutor(4)")
     if is_process_pool(executor) and getattr(multiprocessing.current_process(), "_inheriting", False):
         raise RuntimeError(f"a worker process starts a sweep while it imports the main module; {GUARD}")
     if start_method(executor) == "fork" and not executor._processes:
@@ -69,10 +72,17 @@ def kill_if_blocked(executor: Any, tasks: list[Any]) -> None:
 
 
 def initialized_names(executor: Any) -> set[str]:
-    """Returns the variables that the pool's initializer assigns. The workers keep their own values of these."""
-    code = getattr(getattr(executor, "_initializer", None), "__code__", None)
-    steps = dis.get_instructions(code) if code else ()
-    return {one.argval for one in steps if one.opname in ("STORE_GLOBAL", "STORE_ATTR")}
+    """Returns the variables that the pool's initializer assigns or fills. Workers keep their own values of these."""
+    function = getattr(executor, "_initializer", None)
+    code = getattr(getattr(function, "func", function), "__code__", None)
+    names, last = set(), ""  # the name in `last[key] = …` and in `last.update(…)`
+    for step in dis.get_instructions(code) if code else ():
+        if step.opname in ("STORE_GLOBAL", "STORE_ATTR"):
+            names.add(step.argval)
+        if step.opname in ("STORE_SUBSCR", "STORE_ATTR") or step.argval in _FILLING:
+            names.add(last)
+        last = step.argval if step.opname in ("LOAD_GLOBAL", "LOAD_ATTR") else last
+    return names
 
 
 def has_callers_environment(executor: Any) -> bool:

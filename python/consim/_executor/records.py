@@ -38,7 +38,7 @@ def watched(copies: Iterable[Any], own: list[Any], notes: list[str]) -> Iterator
                 f"the runs change {', '.join(sorted(set(names))[:3])} only in the executor's workers, where each has "
                 "its own copy; to record numbers, call consim.log in the step, and read them from the results"
             )
-        for file in [one for one in own if isinstance(one, io.IOBase) and "w" in getattr(one, "mode", "")][:1]:
+        for file in [one for one in own if isinstance(one, io.IOBase) and "w" in str(getattr(one, "mode", ""))][:1]:
             notes.append(f"the executor's workers may overwrite each other's output in {file!r}; use the mode \"a\"")
 
 

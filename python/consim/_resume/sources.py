@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import ast
 import contextlib
+import enum
 import functools
 import inspect
 import linecache
@@ -107,7 +108,7 @@ class _Parts:
 def _is_constant(value: Any) -> bool:
     if isinstance(value, tuple):
         return all(map(_is_constant, value))
-    return value is None or isinstance(value, (numbers.Real, str))
+    return value is None or isinstance(value, (numbers.Real, str, enum.Enum))
 
 
 def _text(value: Any) -> str:

@@ -224,7 +224,7 @@ class Footprint:
         owner = getattr(function, "__self__", None)
         if owner is not None and not isinstance(owner, types.ModuleType) and not getattr(function, "__module__", None):
             self.names.add(function.__name__)
-            self._add(owner, name, is_own)
+            self._add(owner, name)  # copies of a model share such a method, and so its object
         elif hasattr(function, "__objclass__"):
             self.names.add(function.__name__)
         elif not _is_pure(_name_of(function)):

@@ -21,7 +21,7 @@ from torch import Tensor
 
 from consim._state import muting, reach
 from consim._state.footprint import Footprint
-from consim._state.snapshot import Containers, are_same, is_dense, write
+from consim._state.snapshot import Change, Containers, are_same, is_dense, write
 from consim._torch import torch_state
 
 _CONTAINERS = (dict, list, set, collections.deque)
@@ -44,6 +44,9 @@ class Rehearsal:
 
     @contextlib.contextmanager
     def __call__(self) -> Iterator[None]:
+        if not _is_alone():
+            yield
+            return
         objects = [*self._changeable, *(part for one in self._handles for part in _parts_of(one))]
         holders = [one for one in objects if isinstance(one, _CONTAINERS)]
         holders += [self._code.variables, *(fields for one in objects for fields in reach.fields_of(one))]
@@ -53,11 +56,25 @@ class Rehearsal:
             with muting.muted(self._functions, self._skipped):
                 yield
         finally:
-            # Other runs of a thread pool may have added their real records meanwhile.
-            if threading.current_thread() is threading.main_thread() or torch_state.state.runs == 1:
+            if _is_alone():
+                kept = [(one.slot, one.value) for one in before.changes() if _is_setup(one)]
                 before.take()
+                for slot, value in kept:
+                    slot.set(value)
                 for array, values in arrays:
                     _restore(array, values)
+
+
+def _is_alone() -> bool:
+    """The runs of a thread pool share their records, so none of them may undo anything."""
+    return threading.current_thread() is threading.main_thread() or torch_state.state.runs == 1
+
+
+def _is_setup(change: Change) -> bool:
+    """Whether it has flipped a flag, or made an object such as a writer. The code must not do that a second time."""
+    if change.initial is None or change.initial is reach.MISSING:
+        return change.value is True or not isinstance(change.value, (*_LEAVES, *_CONTAINERS, tuple))
+    return isinstance(change.initial, bool)
 
 
 def _parts_of(handle: Any) -> list[Any]:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from types import BuiltinFunctionType, FrameType, FunctionType
 from typing import Any
 
-from consim._state.installed import is_installed, is_library_file
+from consim._state.installed import is_installed, is_library_file, is_library_module
 
 Globals = list[dict[str, Any]]
 
@@ -41,11 +41,15 @@ def own_files(launched: str) -> list[str]:
     return [os.path.abspath(names["__file__"]) for names in found if names.get("__file__")]
 
 
-def forget_modules_in(folder: str) -> None:
-    """Makes a script import the user's modules in its folder from their present files, as a new interpreter would."""
-    for names in own_globals(""):
-        if names["__name__"] != "__main__" and str(names.get("__file__")).startswith(os.path.join(folder, "")):
-            sys.modules.pop(names["__name__"], None)
+def forget_own_modules() -> None:
+    """Makes a script import the user's modules from their present files, as a new interpreter would.
+
+    A package with native code stays, since that can't be loaded twice."""
+    loaded = {name: one for name, one in sys.modules.items() if type(one) is type(sys)}
+    native = {name.partition(".")[0] for name, one in loaded.items() if str(vars(one).get("__file__")).endswith(".so")}
+    for name, module in loaded.items():
+        if name.partition(".")[0] not in {"__main__", *native} and not is_library_module(module):
+            del sys.modules[name]
 
 
 def library_globals_with(values: list[Any]) -> Globals:

@@ -40,7 +40,15 @@ from consim.launcher._rank.seeds import Seeds
 from consim.launcher._rank.steps import Steps
 from consim.launcher._rank.threads import Threads
 from consim.launcher._rank.turns import Turns
-from consim.launcher.callers import find_imports, forget_modules_in, is_own, own_files, own_globals, own_packages, place
+from consim.launcher.callers import (
+    find_imports,
+    forget_own_modules,
+    is_own,
+    own_files,
+    own_globals,
+    own_packages,
+    place,
+)
 from consim.launcher.start import Start
 
 _MAX_DECISIONS = 10
@@ -135,7 +143,7 @@ class Program:
                 return self.start.call(self._function.call, options)
             sys.argv = [path or module, *(str(self.start.fill(one)) for one in self._settings["arguments"]), *words]
             sys.path.insert(0, os.path.dirname(os.path.realpath(path)) if path else os.getcwd())
-            forget_modules_in(sys.path[0])
+            forget_own_modules()
             if path:
                 self._globals = runpy.run_path(path, run_name="__main__")  # keeps its open files for _finish
             else:
