@@ -243,7 +243,8 @@ class Receiver:
 
 
 def _restore(variables: dict[str, Any], before: dict[str, Any]) -> None:
+    """Keeps submodules and the hidden functions of torch.compile, which a later run wouldn't bind again."""
     for name in variables.keys() - before.keys():
-        if not isinstance(variables[name], types.ModuleType):  # a submodule is bound only by its first import
+        if not (name.startswith("__") or isinstance(variables[name], types.ModuleType)):
             del variables[name]
     variables.update(before)
