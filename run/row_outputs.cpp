@@ -14,7 +14,8 @@ void RowOutputs::open_board(const record::ResultHeader& header, std::int64_t ste
 void RowOutputs::create(const record::ResultHeader& header, results::LockFile lock) {
   open_board(header, 0);
   writer_.emplace(header, std::move(lock));
-  if (!header.models.tensors.empty()) header_ = header;
+  // Assigning without the temporary makes g++ 16 warn falsely about freeing a variant.
+  if (!header.models.tensors.empty()) header_ = record::ResultHeader(header);
 }
 
 void RowOutputs::resume(record::ResultHeader header, const record::ResumePoint& position,
@@ -26,7 +27,7 @@ void RowOutputs::resume(record::ResultHeader header, const record::ResumePoint& 
   header.attributes.libtorch_version = began.libtorch_version;
   header.attributes.created = began.created;
   writer_.emplace(record::ResultWriter::resume(header, position, std::move(lock)));
-  if (!header.models.tensors.empty()) header_ = header;
+  if (!header.models.tensors.empty()) header_ = std::move(header);
 }
 
 void RowOutputs::copy(const BranchRows& rows, const record::ResumePoint& position) {
