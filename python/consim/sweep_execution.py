@@ -17,6 +17,7 @@ from consim._executor import markers, parcel, pools, settings
 from consim._output import _notes
 from consim._output.progress import Bar
 from consim._output.status import Status
+from consim._resume import stored
 from consim._resume.replay import Replay
 from consim._torch import signals
 from consim.callbacks import STOPPED_BY
@@ -319,9 +320,8 @@ def _cause(run: dict[str, Any]) -> str:
 
 
 def _was_stopped_by_callback(output: str) -> bool:
-    with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
-        return str(Result(output).attributes["reason"]).startswith(STOPPED_BY)
-    return False
+    run = stored.read(pathlib.Path(output))
+    return run is not None and run.reason.startswith(STOPPED_BY)
 
 
 def _may_be_writing(output: str) -> bool:

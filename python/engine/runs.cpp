@@ -10,6 +10,7 @@
 #include <nanobind/stl/pair.h>
 #include <nanobind/stl/shared_ptr.h>
 #include <nanobind/stl/string.h>
+#include <nanobind/stl/tuple.h>
 #include <nanobind/stl/vector.h>
 
 #include <atomic>
@@ -253,6 +254,15 @@ std::vector<std::string> keys_of_changed_inputs(const std::string& result) {
   return keys;
 }
 
+// A sweep reads this for all results in its folder, which takes much longer with h5py.
+auto description_of(const std::string& result) {
+  const results::ResultFile file = results::read_description(result);
+  const results::ResultSummary& run = file.summary;
+  return std::tuple(file.scenario, std::string(to_string(run.status)), run.reason,
+                    run.totals.steps_done, run.totals.host_seconds,
+                    run.attributes.numerics_version);
+}
+
 // Reads single keys, which Python needs before it can make the model.
 void bind_scenario_keys(nb::module_& module) {
   const auto bind = [&](const char* name, auto read) {
@@ -276,6 +286,9 @@ void bind_scenario_keys(nb::module_& module) {
       "lost_inputs",
       [](const std::string& result) { return run::lost_inputs(results::read_description(result)); },
       "result"_a);
+  module.def(
+      "description_of", &description_of, "result"_a,
+      "Returns a result's scenario, status, reason, steps, host seconds and numerics version.");
   module.def("changed_inputs", &keys_of_changed_inputs, "result"_a);
   module.def("toml", &text_of, "scenario"_a);
   module.def("is_result_file", &run::is_result_file, "file"_a);

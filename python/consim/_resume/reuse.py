@@ -166,7 +166,7 @@ class Reuse:
         due = [some for key, some in groups.items() if key not in self._repeated and key[0] not in self._changed]
         self._repeated.update(groups)
         chosen = [one for some in due for one in [some[0], some[-1]][: 1 + (some[0].run.params != some[-1].run.params)]]
-        seconds = max(SECONDS, SHARE * sum(one.run.attributes["host_seconds"] for some in due for one in some))
+        seconds = max(SECONDS, SHARE * sum(one.run.host_seconds for some in due for one in some))
         replays = [(one.claim.arm, self._request(one, seconds / len(chosen))) for one in chosen]
         for one, difference in zip(chosen, repeat(replays) if replays else ()):
             if difference:
@@ -184,7 +184,7 @@ class Reuse:
         groups: dict[tuple[Any, ...], list[_Found]] = {}
         for one in found:
             is_alike = {**one.run.params, **one.lacking_params} == one.claim.params  # or else the engine refuses it
-            has_steps = one.claim.labels.signals and one.run.attributes["steps_done"]  # a program has no signals
+            has_steps = one.claim.labels.signals and one.run.steps_done  # a program has no signals
             if is_alike and has_steps and (self._compares(one) or one.new_params):
                 groups.setdefault((one.origin, one.claim.kind, one.new_params), []).append(one)
         for key, (first, *_) in list(groups.items()):
@@ -195,12 +195,12 @@ class Reuse:
 
     def _compares(self, found: _Found) -> bool:
         """Another numerics version may compute other results from the same code."""
-        return self._version is None and found.run.attributes.get("program_numerics") == _engine.numerics_version
+        return self._version is None and found.run.numerics_version == _engine.numerics_version
 
     def _request(self, found: _Found, seconds: float) -> Replay:
         run = found.run
-        share = min(1.0, seconds / max(run.attributes["host_seconds"], 1e-9))
-        steps = max(MIN_STEPS, int(share * run.attributes["steps_done"]))
+        share = min(1.0, seconds / max(run.host_seconds, 1e-9))
+        steps = max(MIN_STEPS, int(share * run.steps_done))
         return Replay(run.path, steps, found.lacking_params, found.new_params, self._compares(found))
 
     def _settle(self, claims: Sequence[Claim], found: Sequence[_Found], others: Sequence[Labels]) -> None:

@@ -21,16 +21,20 @@ _PILOT = re.compile(r"(.*)\.pilot-\d+\.h5")
 
 
 class Run(NamedTuple):
-    """A stored run. `attributes` are those of `Result`."""
+    """A stored run. A killed one has the `status` "running"."""
 
     path: pathlib.Path
     labels: Labels
     params: Mapping[str, Any]
-    attributes: Mapping[str, Any]
+    status: str
+    reason: str
+    steps_done: int
+    host_seconds: float
+    numerics_version: int
 
     @property
     def has_ended(self) -> bool:
-        return self.attributes["status"] in (Status.COMPLETE, Status.DIVERGED)
+        return self.status in (Status.COMPLETE, Status.DIVERGED)
 
 
 def read(path: pathlib.Path) -> Run | None:
@@ -44,8 +48,8 @@ def read(path: pathlib.Path) -> Run | None:
 @functools.lru_cache(maxsize=4096)
 def _read(path: pathlib.Path, state: tuple[int, ...]) -> Run:
     """Reads a file once for each `state`, since every sweep looks at all results in its folder."""
-    text = (result := results.Result(path)).scenario_text()
-    return Run(path, Labels(*_engine.labels_in(text)), _engine.params_of(text, "", {}), result.attributes)
+    text = (found := _engine.description_of(str(path)))[0]
+    return Run(path, Labels(*_engine.labels_in(text)), _engine.params_of(text, "", {}), *found[1:])
 
 
 def pilots_in(folder: pathlib.Path) -> dict[pathlib.Path, list[pathlib.Path]]:
@@ -94,7 +98,7 @@ def layouts(options: _engine.RunOptions) -> Iterator[dict[str, tuple[int, ...]]]
 def began_before(numerics: int, options: _engine.RunOptions) -> bool:
     """Whether a build without this numerics version began the nearest run that these options may continue."""
     nearest = next(filter(None, map(read, continued_by(options))), None)
-    return nearest is not None and nearest.attributes.get("program_numerics", 0) < numerics
+    return nearest is not None and results.Result(nearest.path).attributes.get("program_numerics", 0) < numerics
 
 
 def notes_on_frozen(task: Any, result: str) -> list[str]:
