@@ -45,13 +45,14 @@ _IMPURE = frozenset(
 )
 # The classes, and the packages of classes, whose objects change only if the code assigns to them or fills them.
 _STATELESS = frozenset(
-    "consim torch.Tensor torch.Size torch._C torch._dynamo torch._ops torch.amp.autocast_mode torch.autograd "
-    "torch.distributions torch.finfo torch.iinfo torch.layout torch.memory_format torch.nn.modules torch.nn.parameter "
-    "torch.nn.utils.rnn torch.return_types torch.utils._contextlib torch.utils.data.dataset torchvision PIL einops "
-    "numpy.ndarray numpy.memmap numpy.ma numpy.lib numpy.ufunc numpy.vectorize numpy._ArrayFunctionDispatcher "
-    "numpy.dtype numpy.dtypes numpy.finfo numpy.iinfo timm.data timm.loss abc argparse builtins collections.abc "
-    "collections.ChainMap collections.Counter collections.OrderedDict collections.UserDict collections.deque "
-    "contextlib dataclasses datetime decimal fractions inspect numbers operator pathlib re types typing".split()
+    "consim torch.Tensor torch.Size torch._C torch._dynamo torch._higher_order_ops torch._library torch._ops "
+    "torch.amp.autocast_mode torch.autograd torch.distributions torch.finfo torch.iinfo torch.layout "
+    "torch.memory_format torch.nn.attention torch.nn.modules torch.nn.parameter torch.nn.utils.rnn torch.return_types "
+    "torch.utils._contextlib torch.utils.data.dataset torchvision PIL einops timm.data timm.loss numpy.ndarray "
+    "numpy.memmap numpy.ma numpy.lib numpy.ufunc numpy.vectorize numpy._ArrayFunctionDispatcher numpy.dtype "
+    "numpy.dtypes numpy.finfo numpy.iinfo abc argparse builtins collections.abc collections.ChainMap "
+    "collections.Counter collections.OrderedDict collections.UserDict collections.deque contextlib dataclasses "
+    "datetime decimal fractions inspect numbers operator pathlib re types typing".split()
 )
 _OUTPUT = frozenset(
     "dump mkdir save save_image savetxt savez savez_compressed tofile touch unlink write write_bytes write_text "
@@ -356,6 +357,8 @@ def _changes_itself(value: Any) -> bool:
         own = vars(value)
         if (own.get("track_running_stats") and value.training) or own.get("max_norm") is not None:
             return True
+    if hasattr(type(value), "cache_info") and inspect.isfunction(value.__wrapped__):  # a library's own cache is safe
+        return not is_library_file(value.__wrapped__.__code__.co_filename)
     is_listed = all(_prefixes(_name_of(one)) & _STATELESS for one in _libraries_of(type(value)))
     return isinstance(value, Iterator) or not is_listed
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 import dataclasses
 import pickle
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 import torch
@@ -42,7 +42,7 @@ class Limits:
     is_certain: bool = False  # whether worker processes would lose it, instead of just being unproven
     interference: str = ""  # a change by a callback or a rule, which requires a single worker too
     reading: str = ""  # requires that the calling process reads the sets `read_in_order`
-    read_in_order: Sequence[Samples] = ()
+    read_in_order: tuple[Samples, ...] = ()
 
     @property
     def one_worker(self) -> str:
@@ -81,7 +81,7 @@ class Examination:
             bool(changed or code.changes()),
             next((f"a callback or the rule may change {name}" for name in interference), ""),
             next(iter(reading.values()), ""),
-            [sets[name] for name in reading],
+            tuple(sets[name] for name in reading),
         )
 
 
