@@ -136,7 +136,7 @@ class Pickler(pickling.Pickler):
 def _module_of(function: Any) -> str | None:
     """Returns the name of the user's module whose variables a function has."""
     variables = getattr(function, "__globals__", {})
-    name = variables.get("__name__")
+    name = str(variables.get("__name__"))
     is_users = name == "__main__" or _is_users(sys.modules.get(name))
     return name if is_users and vars(sys.modules[name]) is variables else None
 

@@ -45,7 +45,9 @@ def prepare(executor: Any) -> None:
     """Rejects what is no executor, and a script that a worker is importing. Starts a pool that forks.
 
     Call it before planning runs the user's code, which may start threads that a fork wouldn't have."""
-    if executor is not None and (isinstance(executor, type) or not hasattr(executor, "submit")):
+    if executor is None:
+        return
+    if isinstance(executor, type) or not hasattr(executor, "submit"):
         raise _engine.InputError(f"executor: found {executor!r}; expected an object such as ProcessPoolExecutor(4)")
     if is_process_pool(executor) and getattr(multiprocessing.current_process(), "_inheriting", False):
         raise RuntimeError(f"a worker process starts a sweep while it imports the main module; {GUARD}")

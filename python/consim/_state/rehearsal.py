@@ -48,7 +48,7 @@ class Rehearsal:
             yield
             return
         objects = [*self._changeable, *(part for one in self._handles for part in _parts_of(one))]
-        holders = [one for one in objects if isinstance(one, _CONTAINERS)]
+        holders: list[Any] = [one for one in objects if isinstance(one, _CONTAINERS)]
         holders += [self._code.variables, *(fields for one in objects for fields in reach.fields_of(one))]
         before = Containers((reach.Container("", one, "") for one in holders), max_items=math.inf)
         arrays = [(one, _copy(one)) for one in objects if _is_small_array(one)]
