@@ -11,7 +11,6 @@ from unittest import mock
 import pytest
 import torch
 from environment import forks
-from test_backend import NEEDS, PERIODIC
 from torch import nn
 from torch.nn import functional as F
 
@@ -26,6 +25,8 @@ SCENARIO = {
     "run": {"steps": 6, "evaluate_every_steps": 3},
 }
 WORDS = [[f"w{(7 * i + 13 * j) % 300}" for j in range(6)] for i in range(96)]
+PERIODIC = "local_sgd gossip_pga slowmo fedavg diloco gasloc noloco sparseloco streaming_diloco decoupled_diloco"
+FAMILIES = {"relaysgd": "path", "demo": "complete", "sparseloco": "complete", "shatter": "random_matching"}
 TEST = torch.eye(6), torch.arange(6) % 3
 
 
@@ -118,7 +119,7 @@ def test_processes_and_threads_train_what_one_worker_trains(make, dropout):
     ids=lambda keys: next(iter(keys)),
 )
 def test_so_do_the_other_readers_of_a_run(make, keys):
-    assert outcome(make, 0.2, keys, threads=3)[0] == outcome(make, 0.2, keys, threads=1)[0]
+    assert outcome(make, 0.2, keys, threads=3) == (outcome(make, 0.2, keys, threads=1)[0], 3)
 
 
 @forks
@@ -128,8 +129,9 @@ def test_every_algorithm_reads_in_one_order():
     assert len(kinds) > 30
     for kind in kinds:
         period = {"algorithm.period": 2} if kind in PERIODIC.split() else {}
-        keys = {"algorithm.kind": kind, **period, **NEEDS.get(kind, {})}
-        assert outcome(counted, 0.2, keys, threads=3)[0] == outcome(counted, 0.2, keys, threads=1)[0], kind
+        keys = {"algorithm.kind": kind, **period, "topology.family": FAMILIES.get(kind, "ring")}
+        keys.update({"topology.mixing": "lazy_metropolis"} if kind == "d2" else {})
+        assert outcome(counted, 0.2, keys, threads=3) == (outcome(counted, 0.2, keys, threads=1)[0], 3), kind
 
 
 @forks
