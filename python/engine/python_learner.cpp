@@ -102,6 +102,7 @@ class PythonWorker final : public sim::LearnerWorker {
         gradient_(worker.attr("gradient")),
         evaluate_(worker.attr("evaluate")),
         evaluate_all_(learner.device() == "cpu" ? nb::object() : worker.attr("evaluate_all")),
+        read_ahead_(nb::getattr(worker, "read_ahead", nb::none())),
         translate_(worker.attr("translate")),
         metrics_(worker.attr("metrics")),
         statistics_(worker.attr("statistics")),
@@ -212,15 +213,21 @@ class PythonWorker final : public sim::LearnerWorker {
     return learner_.seed({split == sim::Split::kTrain ? 0 : 1, part}, base::Purpose::kValidation);
   }
 
+  // Returns the seed and the samples of each part of one model, from `first` to its last.
+  nb::list parts_from(sim::Split split, std::int64_t first) const {
+    nb::list parts;
+    for (std::int64_t part = first;; ++part) {
+      const PythonLearner::Part found = learner_.part_of(split, part);
+      parts.append(nb::make_tuple(seed_of(split, part), array_of(found.samples)));
+      if (found.is_last) return parts;
+    }
+  }
+
   // Returns the sums over all parts of one model if `first` is its first part, and otherwise zeros.
   Sums sums_of_all(sim::Split split, std::int64_t first, const Rows& rows) const {
-    PythonLearner::Part found = learner_.part_of(split, first);
+    const PythonLearner::Part found = learner_.part_of(split, first);
     if (!found.is_first) return {};
-    nb::list parts;
-    for (std::int64_t part = first;; found = learner_.part_of(split, ++part)) {
-      parts.append(nb::make_tuple(seed_of(split, part), array_of(found.samples)));
-      if (found.is_last) break;
-    }
+    const nb::list parts = parts_from(split, first);
     const nb::object is_stopped = nb::cpp_function([poll = is_stopped_] { return poll && poll(); });
     return nb::cast<Sums>(invoke_method(evaluate_all_, rows, parts, found.source, is_stopped));
   }
@@ -230,6 +237,10 @@ class PythonWorker final : public sim::LearnerWorker {
     const std::vector<std::int64_t>& samples = found.samples;
     const std::uint64_t own_seed = seed_of(split, part);
     const nb::gil_scoped_acquire lock;
+    // A local model's parts are one task, whose turn can end only when all of them have been read.
+    if (after_read_ && split == sim::Split::kLocalTest && !joins &&
+        !nb::cast<bool>(call(*read_ahead_, parts_from(split, part), found.source)))
+      after_read_ = {};
     const auto [loss, weight, correct, among_5, scored, log_loss] =
         joins ? sums_of_all(split, part, rows)
               : nb::cast<Sums>(invoke_method(evaluate_, rows, own_seed, array_of(samples),
@@ -273,6 +284,7 @@ class PythonWorker final : public sim::LearnerWorker {
   std::unique_ptr<MlpWithData> mlp_;  ///< null for other models
   HeldObject gradient_, evaluate_;
   HeldObject evaluate_all_;  ///< null on the CPU
+  HeldObject read_ahead_;    ///< exists if tasks take turns
   HeldObject translate_, metrics_, statistics_, sample_gradient_, hessian_product_;
   sim::IsStopped is_stopped_;
   mutable std::function<void()> after_read_;  ///< for the next call

@@ -131,6 +131,7 @@ std::vector<WeightedScore> ClientModels::scores(TensorWork::Lock& lock,
     if (moves_attributes()) choice.attributes = copy.attributes;
     workspace.worker->choose_model(choice);
     const auto [first, count] = work_.learner.client_parts(client);
+    if (count > 0) workspace.before_last_call();
     for (std::int64_t part = first; part < first + count && !workspace.is_stopped(); ++part)
       all[static_cast<std::size_t>(client)] +=
           workspace.worker->evaluate_weighted(Split::kLocalTest, part, x, state);

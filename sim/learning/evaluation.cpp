@@ -331,11 +331,10 @@ void EvaluateNode::run(Store& store, Workspace& workspace) const {
   workspace.worker->choose_model(
       {.node = model.node, .steps = std::int64_t{model.step} + 1, .attributes = *attributes});
   std::vector<WeightedScore> scores;
-  for (std::int64_t p = first_part; p < first_part + parts && !workspace.is_stopped(); ++p) {
-    if (p + 1 == first_part + parts) workspace.before_last_call();
+  if (parts > 0) workspace.before_last_call();
+  for (std::int64_t p = first_part; p < first_part + parts && !workspace.is_stopped(); ++p)
     scores.push_back(
         workspace.worker->evaluate_weighted(Split::kLocalTest, p, store.row(model.row), buffers));
-  }
   if (!workspace.is_stopped()) *score = total(scores);
 }
 

@@ -15,7 +15,7 @@ from torch import nn
 from torch.nn import functional as F
 
 import consim
-from consim._gradients import processes
+from consim._gradients import ordered_reading, processes
 from consim._task import parallelism
 
 SCENARIO = {
@@ -120,6 +120,19 @@ def test_processes_and_threads_train_what_one_worker_trains(make, dropout):
 )
 def test_so_do_the_other_readers_of_a_run(make, keys):
     assert outcome(make, 0.2, keys, threads=3) == (outcome(make, 0.2, keys, threads=1)[0], 3)
+
+
+@forks
+def test_local_models_read_their_many_batches_in_order_whether_or_not_those_fit_in_memory(monkeypatch):
+    def long_test_set():
+        count = itertools.count()
+        test = Texts(lambda i: torch.arange(6.0).mul(next(count)).sin())
+        return {"train": vocabulary()["train"], "test": torch.utils.data.ConcatDataset([test] * 12)}
+
+    expected = outcome(long_test_set, 0.2, threads=1)[0], 3
+    assert outcome(long_test_set, 0.2, threads=3) == expected
+    monkeypatch.setattr(ordered_reading, "_MAX_BYTES_AHEAD", 0)
+    assert outcome(long_test_set, 0.2, threads=3) == expected
 
 
 @forks

@@ -22,6 +22,8 @@ from consim._data.samples import Place
 from consim._gradients.runner import ReadBatch, Runner, Setup
 from consim._torch import torch_state
 
+_MAX_BYTES_AHEAD = 1 << 28  # for each worker
+
 
 class _Reader(Runner):
     def read(self, seed: int, read: Callable[[], Batch], size: int | None, wanted: int) -> ReadBatch:
@@ -47,6 +49,7 @@ class OrderedWorker:
 
     def __init__(self, training: Setup, worker: Any, sources: Collection[str], is_parallel: bool) -> None:
         self._worker, self._sources, self._batches = worker, sources, training.batches
+        self._ahead: dict[int, ReadBatch] = {}  # by seed
         self._micro_batch_size = training.micro_batch_size
         self._reader, self._watchdog = _Reader(training), training.watchdog if is_parallel else None
 
@@ -59,7 +62,18 @@ class OrderedWorker:
         return self._worker.gradient(arrays, seed, batch, place, wanted)
 
     def evaluate(self, arrays: Any, seed: int, samples: numpy.ndarray, source: str, is_first: bool) -> Any:
-        return self._worker.evaluate(arrays, seed, self._read(arrays, seed, samples, source), source, is_first)
+        batch = self._read(arrays, seed, self._ahead.pop(seed, samples), source)
+        return self._worker.evaluate(arrays, seed, batch, source, is_first)
+
+    def read_ahead(self, parts: list[tuple[int, numpy.ndarray]], source: str) -> bool:
+        """Reads the batches of the next calls of `evaluate`, as far as they fit. Returns whether all of them did."""
+        size = 0
+        for seed, samples in parts if source in self._sources else ():
+            if size > _MAX_BYTES_AHEAD:
+                return False
+            batch = self._ahead[seed] = self._read([None], seed, samples, source)
+            size += sum(map(len, batch.collated.values()))
+        return True
 
     def statistics(self, arrays: Any, seed: int, samples: numpy.ndarray, part: int) -> Any:
         read = functools.partial(self._batches.augmented, samples, (0, part))
@@ -76,11 +90,11 @@ class OrderedWorker:
         """Returns what the worker takes as its samples. `how` has arguments of `_Reader.read`, unless it is plain.
 
         The last of the `arrays` ends the turn, or is None if the task will read more."""
-        if source in self._sources:
+        if source in self._sources and not isinstance(samples, ReadBatch):
             how = how or (functools.partial(self._batches.plain, samples, source), None, len(samples))
             read = functools.partial(self._reader.read, seed, *how)
             samples = self._watchdog.call(read) if self._watchdog else read()
-        if end_turn := arrays[4]:
+        if end_turn := arrays[-1]:
             end_turn()
         return samples
 
