@@ -119,7 +119,9 @@ class Training(Timing, Protocol):
 
 
 class Worker(Protocol):
-    """Computes on one of the engine's threads: python_learner.cpp."""
+    """Computes on one of the engine's threads: python_learner.cpp.
+
+    If tasks take turns, it also has `read_ahead` of ordered_reading.OrderedWorker."""
 
     @property
     def mlp(self) -> Mlp | None: ...

@@ -54,6 +54,7 @@ struct Workspace {
   std::function<void()> end_turn = {};  ///< null unless tasks take turns (task_executor.h)
 
   /// Declares that the worker's next call is the task's last, so later tasks may read after it has.
+  /// The calls for all parts of one local model count as one.
   void before_last_call() const {
     if (end_turn) worker->after_next_read(end_turn);
   }
