@@ -16,7 +16,7 @@ import torch
 from torch import nn
 
 import consim
-from consim._gradients import worker
+from consim._gradients import ordered_reading, worker
 
 OPTIMIZERS = {
     "sgd": ({"learning_rate": 0.05}, lambda parameters: torch.optim.SGD(parameters, 0.05)),
@@ -64,13 +64,19 @@ class Setup:
 @contextlib.contextmanager
 def recorded_schedule():
     """Yields a dict from (node, step) to (seed, samples), which a run with one thread fills."""
-    schedule, gradient = {}, worker.Worker.gradient
+    schedule = {}
 
-    def record(self, arrays, seed, samples, place, wanted):
-        schedule[place] = seed, torch.from_numpy(samples.copy())
-        return gradient(self, arrays, seed, samples, place, wanted)
+    def recording(kind):
+        gradient = kind.gradient
 
-    with mock.patch.object(worker.Worker, "gradient", record):
+        def record(self, arrays, seed, samples, place, wanted):
+            if isinstance(samples, numpy.ndarray):  # an OrderedWorker passes the batch on, instead of its indices
+                schedule[place] = seed, torch.from_numpy(samples.copy())
+            return gradient(self, arrays, seed, samples, place, wanted)
+
+        return mock.patch.object(kind, "gradient", record)
+
+    with recording(worker.Worker), recording(ordered_reading.OrderedWorker):
         yield schedule
 
 
