@@ -10,6 +10,7 @@ from typing import Any
 import torch
 from torch.utils._python_dispatch import _disable_current_modes
 
+from consim._torch import compat
 from consim.launcher._internals.patching import wrap
 
 without_dispatch_modes = _disable_current_modes
@@ -98,6 +99,28 @@ def enter_modes(modes: list[Any]) -> None:
     _of_thread.modes = [*getattr(_of_thread, "modes", ()), *modes]
     for mode in modes:
         torch._C._push_on_torch_dispatch_stack(mode)
+
+
+class Observer(compat.DispatchMode):
+    """Sees the operators on plain tensors after they have run."""
+
+    def enter(self) -> None:
+        """Enters the mode in this thread for good, unless it has. It goes below those that may still be left."""
+        if self not in getattr(_of_thread, "modes", ()):
+            with without_dispatch_modes():
+                enter_modes([self])
+
+    def observe(self, function: Any, args: Any, kwargs: Any, outputs: Any) -> None:
+        """`outputs` holds the operator's results, and the arguments that it has changed."""
+
+    def __torch_dispatch__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        is_real, kwargs = not compat.is_inferring_shapes(), kwargs or {}
+        if is_real and compat.has_subclass(types):
+            return NotImplemented
+        result = function(*args, **kwargs)
+        if is_real and isinstance(function, compat.Operator):
+            self.observe(function, args, kwargs, (result, compat.written_arguments(function, args, kwargs)))
+        return result
 
 
 def leave_modes() -> None:

@@ -14,6 +14,7 @@ import torch
 from torch import Tensor
 from torch.utils import _device
 
+from consim._cost.operators import tensors_in
 from consim._torch import compat
 from consim.launcher._internals.patching import changing, optional, replace, wrap, wrap_everywhere, wrapped
 from consim.launcher.callers import ByCaller
@@ -136,6 +137,12 @@ def memory_of(tensor: Tensor) -> list[Any]:
     if type(tensor) is Tensor and not _is_transformed(tensor):
         return [own_memory(tensor)]
     return list(map(own_memory, parts_of(tensor)))
+
+
+def memory_in(values: Any) -> list[Any]:
+    """Returns the objects that own the memory of the tensors within nested lists."""
+    with torch._C.DisableTorchFunction():
+        return [one for tensor in tensors_in(values) for one in memory_of(tensor)]
 
 
 def show_default_device(observer: Any) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import re
 import sys
 import traceback
@@ -11,8 +12,11 @@ from typing import Any
 import torch
 from torch.utils.data.dataloader import _BaseDataLoaderIter
 
+from consim.launcher._internals.dispatcher import without_dispatch_modes
+
 DataLoaderIterator = _BaseDataLoaderIter
 next_node_number = torch._C._autograd._get_sequence_nr
+_LINEAR = re.compile(r"(Mul|Div|Add|Sub|Neg|Sum|Mean|ToCopy|Clone|View|Squeeze|Unsqueeze)Backward\d")
 
 
 def is_in_backward() -> bool:
@@ -45,9 +49,51 @@ def scalar_divisors(node: Any) -> list[float]:
     divisors = []
     while node is not None and not any(len(one.shape) for one in node._input_metadata):
         if re.fullmatch(r"DivBackward\d", node.name()):  # the node of a custom function named Div has no digit
-            divisors.append(float(node._saved_other))
+            divisors.append(as_number(node._saved_other))
         node = node.next_functions[0][0] if node.next_functions else None
     return divisors
+
+
+def as_number(value: Any) -> float:
+    """Returns the value of a real number, or of a tensor that holds one, and 0 for anything else."""
+    with without_dispatch_modes():  # which fail on the tensor that autograd makes of a Python number
+        value = value.item() if isinstance(value, torch.Tensor) and value.numel() == 1 else value
+    return float(value) if isinstance(value, (int, float)) else 0.0
+
+
+def common_factors(root: Any) -> list[float]:
+    """Returns the numbers by which a scalar, or each term that it sums, was multiplied last, given its `grad_fn`."""
+    factor_of, factors, node = functools.cache(_factor), [], root
+    while node is not None and (factor := factor_of(node)):
+        factors.append(factor)
+        node = _inputs(node)[0]
+
+    def is_common(factor: float) -> bool:
+        nodes, seen = [root], set()
+        while nodes and factor_of(node := nodes.pop()):
+            if node not in seen and factor_of(node) != factor:
+                nodes += _inputs(node)
+            seen.add(node)
+        return node in seen
+
+    return [one for one in factors if one != 1 and is_common(one)]
+
+
+def _inputs(node: Any) -> list[Any]:
+    return [one for one, _ in node.next_functions if one is not None]
+
+
+def _factor(node: Any) -> float:
+    """Returns the constant by which a node multiplies its input, 1 for other linear nodes, and 0 for the rest."""
+    if not (found := _LINEAR.fullmatch(node.name())):
+        return 0.0
+    if found[1] not in ("Mul", "Div"):
+        return 1.0
+    is_first = node.next_functions[0][0] is not None
+    if len(_inputs(node)) > 1 or (found[1] == "Div" and not is_first):
+        return 0.0
+    number = as_number(node._saved_other if is_first else node._saved_self)
+    return 1 / number if found[1] == "Div" and number else number
 
 
 def is_preparing_pipeline() -> bool:

@@ -14,6 +14,7 @@ from consim.launcher._internals.patching import optional, wrap
 from consim.launcher._rank.measured import has_values
 from consim.launcher._rank.measurer import unobserved
 from consim.launcher._rank.rank import Rank
+from consim.launcher._rank.scales import Loss, Scales
 
 _SCALE = "consim.loss_scale"
 _DIVIDED = (
@@ -30,7 +31,7 @@ class Losses:
     """
 
     def __init__(self, rank: Rank) -> None:
-        self._rank = rank
+        self._rank, self.scales = rank, Scales(rank)
         self._uses_scaler = self._is_divided = False
         self.clear()
         for path in ("torch.amp.GradScaler", "torch.distributed.fsdp.sharded_grad_scaler.ShardedGradScaler"):
@@ -39,8 +40,9 @@ class Losses:
 
     def clear(self) -> None:
         self.passes = 0
-        self._values: list[float] = []
-        self._erased: list[float] = []  # the losses whose gradients were gone before the next pass
+        self.scales.clear()
+        self._values: list[Loss] = []
+        self._erased: list[Loss] = []  # the losses whose gradients were gone before the next pass
         self._holders: list[Tensor] = []  # the tensors with gradients after the latest pass
         self._counts: list[Tensor] = []
 
@@ -48,7 +50,7 @@ class Losses:
         """Keeps the latest single numbers that were summed over the ranks, such as counts of tokens."""
         self._counts = [*self._counts[-100:], *(one for one in sums if one.numel() == 1)]
 
-    def on_backward(self, roots: Sequence[Tensor], nodes: Sequence[Any]) -> None:
+    def on_backward(self, roots: Sequence[Tensor], nodes: Sequence[Any], leaves: Sequence[Tensor]) -> None:
         self.passes += 1
         with unobserved(self._rank):
             if self._holders and not any(map(_has_gradient, self._holders)):
@@ -56,10 +58,13 @@ class Losses:
             if len(roots) != 1 or roots[0].numel() != 1 or self._rank.is_timing_only:
                 return
             scales = (node.metadata.get(_SCALE) for node in nodes if self._uses_scaler)
-            self._values.append(float(roots[0].detach()) / next(filter(None, scales), 1.0))
+            scale = next(filter(None, scales), None)
+            self._values.append(Loss(float(roots[0].detach()) / scale) if scale else self.scales.loss_of(roots[0]))
             if self._counts:
                 divisors = training.scalar_divisors(roots[0].grad_fn)
                 self._is_divided |= any(float(one.detach()) in divisors for one in self._counts)
+        if self._values:
+            self.scales.follow(self._values[-1], leaves)
 
     def after_backward(self, leaves: Iterable[Tensor], model: nn.Module | None) -> None:
         """FSDP moves the gradients from the leaves to the shards of the model."""
@@ -74,7 +79,7 @@ class Losses:
             self._rank.note(SUMMED)
         if self._values and self._is_divided:
             self._rank.note(_DIVIDED)
-        return sum(self._values) if self._values else None, sum(self._erased) if self._erased else None
+        return self.scales.total(self._values), self.scales.total(self._erased)
 
     def _scale(self, original: Callable[..., Any], scaler: Any, *args: Any, **kwargs: Any) -> Any:
         """Marks the autograd nodes that scale a loss."""

@@ -152,7 +152,7 @@ class Steps:
                 self._rank.tell("backward")
             with unobserved(self._rank):
                 self._witness.on_backward(self._leaves.values(), nodes)
-        self._losses.on_backward(roots, nodes)
+        self._losses.on_backward(roots, nodes, leaves)
         return leaves
 
     def _probe(self) -> dict[int, int]:
@@ -205,6 +205,7 @@ class Steps:
                 rate = optimizer.param_groups[0].get("lr")
                 self._learning_rate = math.nan if rate is None else float(rate)
         self._updated.append([])
+        self._losses.scales.on_update()
         with harmless(self._rank):
             self._updated[-1] += [one for group in optimizer.param_groups for one in group["params"]]
         if self._done == 1 and self._has_inferred and not self._uses_optimizer:
