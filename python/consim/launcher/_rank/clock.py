@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import ctypes
+import datetime
+import gc
 import mmap
+import sys
 import threading
 import time
 import timeit
+from collections.abc import Callable
 from types import FrameType
 from typing import Any
 
@@ -36,12 +41,27 @@ class Clock:
     def install(self, imported: Globals) -> None:
         """`imported` holds the globals of code that may have imported the functions before the launch."""
         simulated: dict[Any, Any] = {}
-        for name, origin in (("time", self._epoch), ("monotonic", 0), ("perf_counter", 0)):
+        for name, origin in (("time", self._epoch), ("monotonic", 0), ("perf_counter", 0), ("process_time", 0)):
             simulated[getattr(time, name)] = lambda origin=origin: (origin + self.read()) / 10**9
             simulated[getattr(time, f"{name}_ns")] = lambda origin=origin: origin + self.read()
         replacements = {id(real): ByCaller(real, own, _has_simulated_time) for real, own in simulated.items()}
         replacements[id(time.sleep)] = ByCaller(time.sleep, self._sleep, self._sleeps_in_simulated_time)
         substitute(replacements, [vars(time), vars(timeit), *imported, *self._importers])
+        self._replace_in_datetime("now", lambda kind, seconds, tz=None: kind.fromtimestamp(seconds, tz))
+        self._replace_in_datetime("utcnow", lambda kind, seconds: kind.utcfromtimestamp(seconds))
+
+    def _replace_in_datetime(self, name: str, convert: Callable[..., Any]) -> None:
+        """Changes the built-in class itself, since pickle and native libraries would reject another one."""
+        methods = gc.get_referents(vars(datetime.datetime))[0]
+        real = methods[name]
+
+        def read(kind: type, *args: Any, **kwargs: Any) -> Any:
+            if (frame := sys._getframe().f_back) and _has_simulated_time(frame):
+                return convert(kind, (self._epoch + self.read()) / 10**9, *args, **kwargs)
+            return real(kind, *args, **kwargs)
+
+        read.__name__, methods[name] = name, classmethod(read)
+        ctypes.pythonapi.PyType_Modified(ctypes.py_object(datetime.datetime))
 
     def _sleeps_in_simulated_time(self, frame: FrameType) -> bool:
         """A library's own thread that takes turns must pass its turn on while it sleeps."""
