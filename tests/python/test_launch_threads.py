@@ -429,7 +429,7 @@ class Threads(unittest.TestCase):
         with mock.patch("consim.launcher._rank.watch.LOOK", 0.05):
             plain, threaded = (launch(lambda rank, one=one: body(rank, one), 2, COUNTED) for one in (False, True))
         assert_allclose(threaded.steps, plain.steps, atol=2e-8)  # each piece of a computation is rounded to 1 ns
-        self.assertEqual(notes(threaded), notes(plain))
+        self.assertEqual([one for one in notes(threaded).splitlines() if "run freely" not in one], [])
 
     def test_an_order_that_cannot_be_fixed_ends_the_run(self):
         def on_a_socket(rank):

@@ -24,6 +24,14 @@ def is_own(frame: FrameType) -> bool:
     return _is_own(frame.f_code.co_filename, str(frame.f_globals.get("__name__")).partition(".")[0])
 
 
+def is_called_by_program(frame: FrameType | None) -> bool:
+    """Whether the user's code has led to this frame through nothing but Python's standard library and consim."""
+    while frame and not is_own(frame):
+        package = str(frame.f_globals.get("__name__")).partition(".")[0]
+        frame = frame.f_back if package in sys.stdlib_module_names or package == "consim" else None
+    return frame is not None
+
+
 def _all_globals() -> Globals:
     """Returns the globals of the modules that are already imported."""
     return [vars(module) for module in list(sys.modules.values()) if type(module) is type(sys)]

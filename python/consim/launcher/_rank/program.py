@@ -16,7 +16,7 @@ import socket
 import sys
 import traceback
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from multiprocessing.context import ForkContext, ForkProcess
 from typing import Any, NoReturn
 
@@ -242,8 +242,12 @@ class Program:
         self._has_joined = True
         proxy = Proxy(settings["message_size"], self.declared)
         self._steps = Steps(rank, settings["record_every"], self.declared, proxy)
-        member = Member(rank, self._steps.on_send, proxy, machine.is_on_gpu)
+        member = Member(rank, self._on_send, proxy, machine.is_on_gpu)
         c10d.register_backends(lambda name, ranks, store: SimulatedGroup(member, wire.Group(name, ranks), store))
+
+    def _on_send(self, tensors: Sequence[torch.Tensor], sums: Sequence[torch.Tensor]) -> None:
+        self._threads.races.on_read(tensors)
+        self._steps.on_send(tensors, sums)
 
     def _imports(self) -> list[str]:
         """Returns the files on which a script's result depends. A function's is reused only with consent."""

@@ -24,8 +24,9 @@ import torch.distributed
 from consim._torch import compat
 from consim.launcher._internals import dispatcher
 from consim.launcher._internals.patching import wrap
+from consim.launcher._rank.races import Races
 from consim.launcher._rank.turns import Thread, Turns
-from consim.launcher.callers import Globals, constructor, is_own, of_thread, place, substitute
+from consim.launcher.callers import Globals, constructor, is_called_by_program, is_own, of_thread, place, substitute
 
 _PASSED_OVER = {"threading", "queue", "concurrent.futures.thread", "concurrent.futures._base"}
 _CALLS = (
@@ -98,8 +99,10 @@ class Threads:
     def __init__(self, turns: Turns) -> None:
         self._turns, turns.on_bind, turns.has_free_threads = turns, self._on_bind, self._has_free_threads
         self.notes: dict[str, None] = {}
+        self.races = Races(turns)
         self._started: dict[threading.Thread, Thread] = {}  # those that take turns
         self._ever_started = weakref.WeakKeyDictionary[threading.Thread, Thread]()  # also those that are exiting
+        self._own: list[tuple[Thread | None, str]] = []  # the threads that the program has started, and their places
         self._local = threading.local()
         self._begin_main()
         self._modes: list[Any] = []  # the dispatch modes that count operators
@@ -139,12 +142,13 @@ class Threads:
         wrap(threading.Thread, "join", self._join)
         wrap(threading.Thread, "is_alive", self._is_alive)
         wrap(concurrent.futures.ThreadPoolExecutor, "submit", self._submit)
+        self.races.install()
         wrap(concurrent.futures.Future, "done", self._polling(True))
         wrap(threading.Event, "is_set", self._polling(True, takes_lock=False))
         wrap(queue.Queue, "empty", self._polling(False))
 
     def count_like_this_thread(self) -> None:
-        self._modes = [one for one in compat.dispatch_modes() if one is not self._skipping]
+        self._modes = [one for one in compat.dispatch_modes() if one not in (self._skipping, self.races)]
 
     def finish(self) -> None:
         """Waits for the threads that Python waits for at exit. These may wait for the main thread to end."""
@@ -154,9 +158,14 @@ class Threads:
             vars(concurrent.futures.thread)["_python_exit"]()
         while left := [real for real, one in self._started.items() if not (real.daemon or one.has_ended)]:
             left[0].join()
+        for where in (where for thread, where in self._own if thread is None or thread.why_free):
+            self.notes[
+                f"a thread that was started at {where} has run freely, at the host's speed; the result is reproducible "
+                "unless it changes Python variables or NumPy arrays that the rank reads without waiting for it"
+            ] = None
 
     def after_fork(self) -> None:
-        self._started, self._modes = {}, []
+        self._started, self._modes, self._own = {}, [], []
         self._turns.reset()
         self._begin_main()
 
@@ -175,24 +184,29 @@ class Threads:
         if creator and real.ident is None:
             code = getattr(getattr(real, "_target", None) or real.run, "__code__", None)
             thread = self._turns.add((creator.f_code, creator.f_lineno, code), str(creator.f_globals.get("__name__")))
-        if real.ident is None and (thread or self._modes):
+        if is_programs := is_called_by_program(sys._getframe()):
+            self.races.enter()
+        if real.ident is None and (thread or self._modes or is_programs):
             where = place()
-            wrap(real, "run", lambda run: self._run(run, real, thread, where))
+            wrap(real, "run", lambda run: self._run(run, real, thread, where, is_programs))
+            if creator and is_own(creator):
+                self._own.append((thread, where))
         if thread:
             self._started = {key: one for key, one in self._started.items() if not one.has_ended} | {real: thread}
             self._ever_started[real] = thread
         with self._turns.keeping(offers=thread is not None):
             original(real)
 
-    def _run(self, run: Callable[[], None], real: threading.Thread, thread: Thread | None, where: str) -> None:
+    def _run(self, run: Any, real: threading.Thread, thread: Thread | None, where: str, is_programs: bool) -> None:
         del real.run  # which refers to the thread
         of_thread.start = where
         if thread and self._skipping:
             dispatcher.enter_modes([self._skipping])
         if self._modes and not (thread and thread.is_bound):
             dispatcher.enter_modes([_Uncounted(thread or Thread(), where, self.notes)])
+        watch = self.races.watching(real, where) if is_programs else contextlib.nullcontext()
         try:
-            with self._turns.running(thread) if thread else contextlib.nullcontext():
+            with self._turns.running(thread) if thread else contextlib.nullcontext(), watch:
                 run()
         finally:
             dispatcher.leave_modes()

@@ -6,8 +6,8 @@ thread that can continue, in the order of their start. If none can, simulated ti
 
 A thread is *bound* to the rank once it has communicated. Until then it has no effect on the simulation, and it may be
 *freed* to run on its own, which is necessary if it blocks where this module can't see it, as on a socket. Only that
-decision (watch.py) depends on the host's timing. It can't change the order of messages, since a free thread that
-communicates ends the run.
+decision (watch.py) depends on the host's timing. A free thread ends the run if it communicates, or if it races with
+the rank (races.py).
 """
 
 from __future__ import annotations
@@ -173,6 +173,12 @@ class Turns:
         thread = self.current()
         return (thread is not None and thread.is_bound) or self._chooser == threading.get_ident()
 
+    def owns(self, condition: Any) -> bool:
+        return condition is self._changed
+
+    def messages(self) -> int:
+        return self._rank.messages
+
     def bind(self) -> None:
         """Lets the calling thread act for the rank, or ends the run."""
         if self.is_bound():
@@ -289,6 +295,14 @@ class Turns:
             polls.waited += pause
         elif polls.count % _POLLS_PER_PAUSE == 0:
             self._block(Wait(is_over, is_pause=True), _PAUSE)
+
+    def on_dependence(self, cause: str) -> None:
+        """Reports that the host's speed has affected the calling thread. Unless that is bound, it runs freely too."""
+        with self._changed:
+            if (thread := self.current()) and thread.is_bound:
+                self._fail(place(), cause)
+            elif thread:
+                self._free(thread, cause)
 
     def on_timeout(self, seconds: float) -> None:
         """Reports that the caller has waited on its own for so long, in vain."""
