@@ -6,8 +6,10 @@ import multiprocessing
 import os
 import pathlib
 import socket
+import sys
 import tempfile
 import time
+import types
 import unittest
 import warnings
 from unittest import mock
@@ -126,8 +128,22 @@ class Start(unittest.TestCase):
                 run(program, 3, [absent, leave])
 
     def test_a_program_that_never_joins_is_told_about_subprocesses(self):
-        with self.assertRaisesRegex(consim.LaunchError, "started with subprocess aren't simulated"):
+        with self.assertRaisesRegex(consim.LaunchError, "if it starts the ranks with subprocess"):
             run(lambda: None)
+
+    def test_a_program_that_uses_mpi4py_is_told_so(self):
+        def importing():
+            from mpi4py import MPI  # noqa: F401
+
+        package, module = types.ModuleType("mpi4py"), types.ModuleType("mpi4py.MPI")
+        package.__path__, module.COMM_WORLD = [], mock.Mock()
+        imported = eval("lambda: world.Get_rank()", {"world": module.COMM_WORLD})
+        for name in ("mpi4py", "mpi4py.MPI"):
+            self.addCleanup(sys.modules.pop, name, None)
+        for program, modules in [(importing, {}), (importing, {"mpi4py.MPI": module}), (imported, {})]:
+            sys.modules.update(modules, mpi4py=package)
+            with self.assertRaisesRegex(consim.LaunchError, "doesn't simulate mpi4py"):
+                run(program)
 
     def test_a_program_may_spawn_the_other_ranks_and_join_late_as_rank_0(self):
         def other():

@@ -40,7 +40,7 @@ MAX_BLOCKED = 120.0  # seconds for which a rank may stop the simulated time whil
 _INTERRUPTED = Status.INTERRUPTED, "stopped by a signal"
 _FROM_CHILD = "consim doesn't simulate communication from a child process of a rank; use a thread"
 _START_ALL = "if rank 0 waits for the others, give the script an argument with {rank}, which starts all ranks at once"
-_SUBPROCESS = "; ranks that are started with subprocess aren't simulated, so launch their script or use multiprocessing"
+_SUBPROCESS = "; if it starts the ranks with subprocess, launch their script instead, or use multiprocessing"
 
 
 class _Posted(NamedTuple):

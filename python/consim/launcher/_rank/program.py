@@ -30,7 +30,7 @@ from consim.launcher import context, wire
 from consim.launcher._hardware.machine import Machine
 from consim.launcher._internals import c10d, dispatcher, driver, training
 from consim.launcher._internals.patching import wrap, wrap_everywhere
-from consim.launcher._rank import compiled, ending, futures, measured
+from consim.launcher._rank import compiled, ending, futures, measured, without_mpi4py
 from consim.launcher._rank.backend import Member, SimulatedGroup
 from consim.launcher._rank.clock import Clock
 from consim.launcher._rank.compute import CountedTime, GivenTime, Meter
@@ -119,6 +119,7 @@ class Program:
         if hasattr(dist, "shrink_group"):
             wrap_everywhere(dist, "shrink_group", functools.partial(_reject, "shrink_group; use new_group"))
         c10d.reject_real_backends()
+        without_mpi4py.install([*self._own_globals, self._of_function])
         compiled.install(self.meter)
         wrap(torch.autocast, "__enter__", self._autocast)
         if self._unwritten:
