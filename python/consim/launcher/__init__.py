@@ -6,10 +6,11 @@ engine only if its next action depends on time.
 
     _coordinator/       the launching process: coordinator, exchange (tensors), table (result rows), outcome, copies,
                         processes, interpreter, gpus (those of the host)
-    _rank/              a rank: program, rank, backend, proxy, clock, seeds, ending
-                        its threads: turns (their order), watch, threads (Python's locks and queues), futures
-                        its steps: steps, losses, measurer (when), measured (what), lineage, declarations,
-                        wrappers
+    _rank/              a rank: program, rank, backend, proxy, clock, seeds, ending, without_mpi4py
+                        its threads: turns (their order), watch, threads (Python's locks and queues), futures,
+                        races (of those that run freely)
+                        its steps: steps, losses, scales, measurer (when), measured (what), lineage,
+                        declarations, wrappers
                         its cost: compute, counter, memory, compiled, regions, fusion, flex_attention
     _hardware/          what a rank finds: machine, devices, streams, and with_gpu or without_gpu; the latter uses
                         placement, autocast, attention, sync_batch_norm, shard_seeds and nvidia_smi
