@@ -175,7 +175,7 @@ class Races(unittest.TestCase):
     def test_every_clock_of_the_program_is_simulated(self) -> None:
         def body(rank: int) -> list[float]:
             def read() -> list[float]:
-                dates = datetime.datetime.now(), datetime.datetime.now(tz=datetime.timezone.utc)
+                dates = datetime.datetime.now(), datetime.datetime.now(tz=datetime.UTC)
                 return [time.process_time(), *(pickle.loads(pickle.dumps(one)).timestamp() for one in dates)]
 
             before = read()
