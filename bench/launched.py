@@ -1,4 +1,4 @@
-"""The torch.distributed program that launch.py and launch_network.py measure. Rank 0 prints the seconds per step."""
+"""The torch.distributed program that launch.py measures. Rank 0 prints the seconds per step."""
 
 import argparse
 import time
