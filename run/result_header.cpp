@@ -194,6 +194,9 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
   header.work = work_record(parts);
   for (const base::Duration time : parts.machine.cluster.step_time)
     header.cluster.step_ns.push_back(time.count());
+  for (const base::Bytes size : parts.machine.cluster.tensors)
+    header.cluster.tensor_bytes.push_back(size.count);
+  header.cluster.buffer_bytes = parts.machine.cluster.buffer_size.count;
   header.cluster.client_batches = parts.machine.client_batches;
   header.rounds = rounds_record(parts);
   header.clients = has_client_table(scenario, parts) ? parts.clients : 0;

@@ -17,6 +17,7 @@
 #include "scenarios/schema/scenario_schema.h"
 #include "scenarios/schema/secrets.h"
 #include "sim/cluster/client_speeds.h"
+#include "sim/cluster/ddp.h"
 #include "sim/cluster/network_cost.h"
 
 namespace consim::run {

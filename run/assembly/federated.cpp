@@ -80,9 +80,6 @@ void check_server(const NetworkConfig& network) {
     throw base::InputError(
         {.key = "cluster.network.server_bandwidth", .what = what, .allowed = allowed});
   };
-  if (network.upload)
-    reject("a parameter server can't be combined with cluster.network.upload",
-           "remove one of the two keys; cluster.client_speeds.upload works with a server");
   if (network.sharing == sim::Sharing::kFlows)
     reject("sharing = \"flows\" can't simulate a parameter server",
            "expected sharing = \"nic\" or \"none\"");
@@ -113,8 +110,12 @@ void require_equal_nodes(const ClusterConfig& cluster) {
 }
 
 void check_client_speeds(const Scenario& scenario, const PhaseParts& phase) {
-  const auto reject = [](const std::string& what, const std::string& allowed) {
-    throw base::InputError({.key = "cluster.client_speeds", .what = what, .allowed = allowed});
+  const auto reject = [&](const std::string& what, const std::string& allowed) {
+    throw base::InputError({.key = scenario.cluster.client_speeds    ? "cluster.client_speeds"
+                                   : scenario.cluster.network.upload ? "cluster.network.upload"
+                                                                     : "cluster.network.port",
+                            .what = what,
+                            .allowed = allowed});
   };
   const NetworkConfig& network = scenario.cluster.network;
   const bool has_links = scenario.cluster.has_client_links();
@@ -224,7 +225,7 @@ void check_federated(const Scenario& scenario, const Assembly& parts) {
   if (separates_clients(scenario)) require_equal_nodes(scenario.cluster);
   if (scenario.cluster.network.server_bandwidth) check_server(scenario.cluster.network);
   for (const PhaseParts& phase : parts.phases)
-    if (scenario.cluster.client_speeds) check_client_speeds(scenario, phase);
+    if (parts.machine.cluster.speeds) check_client_speeds(scenario, phase);
   for (std::size_t i = 0; parts.clients_take_turns && i < parts.phases.size(); ++i)
     check_client_variables(scenario, parts, i);
   if (separates_clients(scenario) && !scenario.run.timing_only)

@@ -27,7 +27,7 @@ struct AllReduceBound {
 // Returns a lower bound on a message's bytes per second when all nodes send at once.
 double min_rate(const sim::Cluster& cluster) {
   const sim::Fabric& fabric = cluster.fabric;
-  if (fabric.cables.empty()) return cluster.link.bandwidth.bytes_per_second;
+  if (fabric.cables.empty()) return cluster.link.rate().bytes_per_second;
   double rate = fabric.limit.bytes_per_second, latency = base::seconds(fabric.latency);
   for (const sim::Cable& cable : fabric.cables) {
     rate = std::min(rate,
@@ -42,12 +42,12 @@ AllReduceBound all_reduce_bound(const sim::Cluster& cluster) {
   const double n = cluster.nodes;
   const sim::LinkModel& link = cluster.link;
   const auto message = static_cast<double>(cluster.message_size.count);
-  const std::int64_t bucket = cluster.gossip_bucket().count;  // the default never takes longer
+  const std::int64_t bucket = cluster.gossip_bucket().count;  // the default has few
   const double buckets = bucket > 0 ? std::ceil(message / static_cast<double>(bucket)) : 1;
   double exchanges = 2 * buckets * (n - 1);
   double bytes = 2 * (message * (n - 1) / n + buckets * (n - 1));
   if (const auto& server = cluster.server_bandwidth) {
-    const double rate = std::min(link.bandwidth.bytes_per_second, server->bytes_per_second / n);
+    const double rate = std::min(link.rate().bytes_per_second, server->bytes_per_second / n);
     return {2 * message, 2 * (base::seconds(link.overhead + link.latency) + message / rate)};
   }
   const sim::AllReduce kind = cluster.all_reduce;
@@ -86,7 +86,7 @@ AllReduceBound test_bound(const Assembly& parts, const PhaseParts& phase) {
   const double exchanges = std::log2(static_cast<double>(parts.machine.cluster.nodes)) + 2;
   const sim::LinkModel& link = parts.machine.cluster.link;
   const double waiting = base::seconds(link.overhead + link.latency) + 1e-9;
-  return {exchanges * size, exchanges * (waiting + size / link.bandwidth.bytes_per_second)};
+  return {exchanges * size, exchanges * (waiting + size / link.rate().bytes_per_second)};
 }
 
 double bytes_sent(const Assembly& parts) {
@@ -131,7 +131,7 @@ void check_slowest_client(sim::Cluster cluster) {
   if (has_client_links(cluster))
     require_short(
         base::seconds(link.latency) + all_reduce_bound(cluster).seconds +
-            static_cast<double>(cluster.message_size.count) / link.bandwidth.bytes_per_second,
+            static_cast<double>(cluster.message_size.count) / link.rate().bytes_per_second,
         key, "an exchange with the slowest client");
 }
 

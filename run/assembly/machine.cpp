@@ -288,9 +288,7 @@ sim::Cluster make_cluster(const Scenario& scenario, const sim::StepWork& work,
   cluster.servers = static_cast<int>(servers(scenario).size());
   cluster.seed = scenario.seed;
   cluster.message_size = scenario.cluster.message_size.value_or(message);
-  if (const auto& speeds = scenario.cluster.client_speeds)
-    cluster.speeds = std::make_shared<sim::ClientSpeeds>(
-        draw_speeds(speeds->merged(), clients(scenario), scenario.seed));
+  cluster.speeds = client_speeds(scenario);
   const bool of_clients = scenario.cluster.has_client_steps();
   cluster.step_time = of_clients ? cluster.speeds->step_time : step_times(scenario, work);
   if (of_clients) cluster.step_time.resize(static_cast<std::size_t>(cluster.nodes));
@@ -328,6 +326,11 @@ Machine make_machine(const Scenario& scenario, Task task) {
     work.operators.push_back(std::move(one));
   const auto size = static_cast<std::int64_t>(sim::size_of(layout.scalar));
   sim::Cluster cluster = make_cluster(scenario, work, {layout.dimension * size});
+  if (!scenario.cluster.message_size) {  // otherwise the scenario describes another model
+    for (const sim::ParameterBlock& block : layout.blocks)
+      cluster.tensors.push_back({block.size * size});
+    cluster.buffer_size = {layout.buffers * size};
+  }
   const std::int64_t steps =
       task.has_one_batch ? *steps_per_epoch(scenario) : task.learner->steps_per_epoch();
   std::vector<std::int64_t> batches = task.learner->batches_per_epoch();

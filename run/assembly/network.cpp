@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "sim/cluster/nodes/profiles.h"
+#include "sim/cluster/tcp.h"
 
 namespace consim::run {
 namespace {
@@ -20,23 +21,45 @@ sim::LinkProfile with_nccl_rates(sim::LinkProfile link) {
   return link;
 }
 
+// Returns the share of the scenario's own bandwidths that carries data.
+double payload_share(const NetworkConfig& network) {
+  const bool are_line_rates = network.link.value_or(sim::kAutoLink) == sim::kAutoLink;
+  return uses_tcp(network) && network.tcp.headers.value_or(are_line_rates) ? sim::kTcpPayload : 1;
+}
+
+// Returns the configuration with the rates and the window that its library gets.
+NetworkConfig as_used(NetworkConfig network) {
+  const double share = payload_share(network);
+  if (!network.window) network.window = uses_tcp(network) ? sim::kTcpWindow : base::Bytes{};
+  for (auto* rate : {&network.bandwidth, &network.server_bandwidth})
+    if (*rate) (*rate)->bytes_per_second *= share;
+  for (auto* rates : {&network.port, &network.upload})
+    if (*rates)
+      for (base::Bandwidth& rate : **rates) rate.bytes_per_second *= share;
+  for (sim::LinkChange& change : network.links)
+    if (change.bandwidth && change.link != sim::LinkChange::kInServers)
+      change.bandwidth->bytes_per_second *= share;
+  scale_own_bandwidths(network.fabric, share);
+  return network;
+}
+
 // Returns the network for single messages, or for NCCL's collectives.
 sim::NcclNetwork network_for(bool is_nccl, const NetworkConfig& network, int nodes) {
-  const auto as_used = [&](const auto& link) { return is_nccl ? with_nccl_rates(link) : link; };
-  const sim::LinkProfile link = as_used(outer_link(network));
+  const auto with_rates = [&](const auto& link) { return is_nccl ? with_nccl_rates(link) : link; };
+  const sim::LinkProfile link = with_rates(outer_link(network));
   sim::NcclNetwork made{.link = {link.latency, link.bandwidth, network.overhead, network.sharing,
-                                 network.host_bandwidth}};
+                                 network.host_bandwidth, network.window.value()}};
   if (network.sharing != sim::Sharing::kFlows) return made;
   const int count = network.servers ? network.servers->ports : 1;
   const std::vector<base::Bandwidth> ports = network.port.value_or(
       std::vector{base::Bandwidth{count * link.port.value_or(link.bandwidth).bytes_per_second}});
   const base::Bandwidth limit{link.bandwidth.bytes_per_second * (is_nccl ? count : 1)};
   made.fabric = make_fabric(network.fabric, host_count(network, nodes),
-                            {link.latency, limit, std::ranges::max(ports), network.window});
+                            {link.latency, limit, std::ranges::max(ports), made.link.window});
   if (network.port) limit_ports(made.fabric, ports);
   if (network.upload) limit_uploads(made.fabric, *network.upload);
   if (network.servers) {
-    const sim::LinkProfile inner = as_used(sim::load_link(network.servers->link));
+    const sim::LinkProfile inner = with_rates(sim::load_link(network.servers->link));
     add_gpus(made.fabric, network.servers->gpus, inner.latency, inner.bandwidth);
   }
   change_links(made.fabric, network.links, network.hosts);
@@ -75,7 +98,68 @@ sim::LinkProfile outer_link(const NetworkConfig& network) {
   return link;
 }
 
-void connect(sim::Cluster& cluster, const NetworkConfig& network) {
+bool uses_tcp(const NetworkConfig& network) {
+  return is_library(network.collective) &&
+         !std::holds_alternative<sim::StoreFabric>(network.fabric) &&
+         network.tcp.enabled.value_or(!network.link || sim::load_link(*network.link).tcp);
+}
+
+bool may_fill_window(const sim::Cluster& cluster) {
+  const auto fills = [](const sim::LinkModel& link, const sim::Fabric& fabric) {
+    if (fabric.cables.empty()) return link.rate() < link.bandwidth;
+    base::Bandwidth rate{0};
+    base::Duration longest{}, all{};
+    for (const sim::Cable& cable : fabric.cables) {
+      if (cable.port) rate = std::max({rate, cable.bandwidth, cable.back});
+      longest = std::max(longest, cable.latency);
+      all = std::min(all + cable.latency, base::kMaxModeledDuration);
+    }
+    return sim::window_rate(fabric.window, fabric.latency + (fabric.regions > 0 ? longest : all)) <
+           std::min(rate, fabric.limit);
+  };
+  if (has_client_links(cluster)) {
+    const auto most = [](const auto& own, auto otherwise) {
+      return own.empty() ? otherwise : std::ranges::max(own);
+    };
+    const sim::LinkModel& link = cluster.link;
+    return sim::window_rate(link.window, 2 * most(cluster.speeds->latency, link.latency)) <
+           std::max(most(cluster.speeds->download, link.bandwidth),
+                    most(cluster.speeds->upload, link.bandwidth));
+  }
+  return fills(cluster.link, cluster.fabric) ||
+         (cluster.nccl && fills(cluster.nccl->link, cluster.nccl->fabric));
+}
+
+// Without sampling, node i runs client i, and with it all nodes have the same `port` and `upload`.
+std::shared_ptr<const sim::ClientSpeeds> client_speeds(const scenarios::Scenario& scenario) {
+  const auto& given = scenario.cluster.client_speeds;
+  const NetworkConfig& network = scenario.cluster.network;
+  if (!given && !network.has_links_to_server()) return nullptr;
+  const int count = clients(scenario);
+  sim::ClientSpeeds speeds =
+      given ? draw_speeds(given->merged(), count, scenario.seed) : sim::ClientSpeeds{};
+  for (auto* rates : {&speeds.download, &speeds.upload})
+    for (const double share = payload_share(network); base::Bandwidth& rate : *rates)
+      rate.bytes_per_second *= share;
+  if (network.has_links_to_server()) {
+    const NetworkConfig used = as_used(network);
+    const auto limit = [&](std::vector<base::Bandwidth>& rates, const auto& limits) {
+      rates.resize(static_cast<std::size_t>(count), outer_link(used).bandwidth);
+      for (std::size_t i = 0; limits && i < rates.size(); ++i)
+        rates[i] = std::min(rates[i], (*limits)[i % limits->size()]);
+    };
+    limit(speeds.download, used.port);
+    limit(speeds.upload, used.port);
+    limit(speeds.upload, used.upload);
+  }
+  return std::make_shared<sim::ClientSpeeds>(std::move(speeds));
+}
+
+void connect(sim::Cluster& cluster, const NetworkConfig& given) {
+  const NetworkConfig network = as_used(given);
+  if (uses_tcp(network))
+    cluster.slow_start =
+        network.tcp.slow_start_after_idle ? sim::SlowStart::kAfterIdle : sim::SlowStart::kWhenNew;
   sim::NcclNetwork plain = network_for(false, network, cluster.nodes);
   cluster.link = plain.link;
   cluster.fabric = std::move(plain.fabric);

@@ -29,19 +29,6 @@ std::string why_constant(const sim::Distribution& spread) {
   return transient->factor == 1 ? "factor is 1" : "";
 }
 
-// Returns whether the window allows more than any route of the fabric can carry.
-bool is_window_open(const sim::Fabric& fabric) {
-  double rate = 0, longest = 0, all = 0;
-  for (const sim::Cable& cable : fabric.cables) {
-    if (cable.port) rate = std::max(rate, std::max(cable.bandwidth, cable.back).bytes_per_second);
-    longest = std::max(longest, base::seconds(cable.latency));
-    all += base::seconds(cable.latency);
-  }
-  const double latency = base::seconds(fabric.latency) + (fabric.regions > 0 ? longest : all);
-  return static_cast<double>(fabric.window.count) >=
-         2 * latency * std::min(rate, fabric.limit.bytes_per_second);
-}
-
 // Returns whether a sparsifier rounds to all entries of tensors up to this size.
 bool keeps_everything(const sim::Compression& by, std::int64_t size) {
   const auto keeps = [](double fraction, std::int64_t entries) {
@@ -128,7 +115,15 @@ class IdleValues {
     const NetworkConfig& network = scenario_.cluster.network;
     const sim::Cluster& cluster = parts_.machine.cluster;
     const std::string table = "cluster.network.";
-    if (network.upload) {
+    if (network.upload && network.server_bandwidth) {
+      const auto is_lower = [&](base::Bandwidth rate) {
+        return rate < outer_link(network).bandwidth;
+      };
+      add(table,
+          {{"upload",
+            !scenario_.cluster.client_speeds && std::ranges::none_of(*network.upload, is_lower)}},
+          "it isn't below the bandwidth");
+    } else if (network.upload) {
       NetworkConfig symmetric = network;
       symmetric.upload.reset();
       sim::Cluster other{.nodes = cluster.nodes};
@@ -143,9 +138,8 @@ class IdleValues {
     }
     add(table, {{"host_bandwidth", network.host_bandwidth && cluster.fabric.hosts == 1}},
         "no message leaves the server");
-    if (network.window.count > 0 && is_window_open(cluster.fabric))
-      add(table, {{"window", !cluster.nccl || is_window_open(cluster.nccl->fabric)}},
-          "window / (2 × latency) exceeds the bandwidth of every route");
+    add(table, {{"window", network.window > base::Bytes{} && !may_fill_window(cluster)}},
+        "window / (2 × latency) exceeds the bandwidth of every route");
     if (network.bucket <= base::Bytes{}) return;
     const base::Bytes size = overlapped(parts_).largest();
     add(table, {{"bucket", size.count > 0 && size <= network.bucket}},

@@ -12,6 +12,7 @@
 #include "base/errors.h"
 #include "base/joined.h"
 #include "run/assembly/client_results.h"
+#include "run/assembly/network.h"
 #include "run/assembly/overlap.h"
 #include "run/resume/extension.h"
 #include "sim/cluster/nccl.h"
@@ -206,7 +207,7 @@ class UnusedKeys {
   bool may_overlap() const {
     const sim::Cluster& cluster = parts_.machine.cluster;
     return cluster.bucket ? cluster.bucket->count > 0
-                          : overlapped(parts_).all_reduce > sim::kDdpBucket;
+                          : overlapped(parts_).all_reduce > cluster.first_bucket();
   }
 
   void check_passes() {
@@ -350,8 +351,16 @@ class UnusedKeys {
            {"nccl", network.nccl.has_value()}},
           "averages go through the store");
     check_nccl(network);
+    if (!uses_tcp(network))
+      add(table + "tcp.",
+          {{"enabled", network.tcp.enabled == true},
+           {"headers", network.tcp.headers == true},
+           {"slow_start_after_idle", !network.tcp.slow_start_after_idle}},
+          "only NCCL and gloo on a link with TCP pay for it");
     if (network.server_bandwidth) {
-      add(table, {{"collective", is_set(network, &NetworkConfig::collective)}},
+      NetworkConfig usual = network;
+      usual.collective = NetworkConfig().collective;
+      add(table, {{"collective", is_set(network, &NetworkConfig::collective) && !uses_tcp(usual)}},
           "averages go through the server");
       if (std::ranges::none_of(parts_.phases, may_all_reduce))
         add(table, {{"server_bandwidth", true}}, "the algorithm takes no exact averages");

@@ -96,12 +96,14 @@ void open_profiles(Scenario& scenario, const std::vector<std::string>& changes) 
   if (!network.transport && changes_any("cluster.network.transport."))
     network.transport = (network.link ? sim::load_link(*network.link).transport : std::nullopt)
                             .value_or(sim::NcclTransport{});
-  const bool opens_link = changes_any("cluster.network.latency") ||
-                          changes_any("cluster.network.bandwidth") ||
-                          changes_any("cluster.network.port");
-  if (!network.link || !opens_link) return;
+  const bool changes_rates =
+      changes_any("cluster.network.bandwidth") || changes_any("cluster.network.port");
+  if (!network.link || !(changes_rates || changes_any("cluster.network.latency"))) return;
   const sim::LinkProfile link = outer_link(network);
   network.latency = link.latency;
+  if (network.link == sim::kAutoLink && !changes_rates) return;
+  if (network.link != sim::kAutoLink)
+    keep_tcp(network, link, !changes_any("cluster.network.bandwidth"));
   network.bandwidth = link.bandwidth;
   if (!network.transport) network.transport = link.transport;
   if (network.sharing == sim::Sharing::kFlows && !network.port && link.port)

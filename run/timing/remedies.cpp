@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "run/assembly/network.h"
 #include "sim/cluster/client_speeds.h"
 #include "sim/cluster/link_changes.h"
 #include "sim/cluster/link_names.h"
@@ -30,6 +31,9 @@ class Remedies {
     const auto node = static_cast<int>(row.node), link = static_cast<int>(row.link);
     if (row.cause == "compute") return add(place + " as fast as the fastest", fastest(node));
     if (row.cause == "outage") return add("no outages on " + place, online(node));
+    if (row.cause == "slow_start" && network_.tcp.slow_start_after_idle)
+      return add("no slow start after idleness (sysctl net.ipv4.tcp_slow_start_after_idle=0)",
+                 {"cluster.network.tcp.slow_start_after_idle=false"});
     if (link < 0) return;
     if (row.cause != "latency") return add("no bandwidth limit on " + place, unlimited(link));
     // Of several parallel links, the one without latency would attract all messages.
@@ -51,7 +55,8 @@ class Remedies {
     if (network_.overhead.count() > 0)
       add("no overhead per message", {"cluster.network.overhead=\"0s\""});
     add("no overhead per step of NCCL", without_nccl_overhead());
-    if (network_.window.count > 0) add("no TCP window limit", {"cluster.network.window=\"0B\""});
+    if (may_fill_window(run_.cluster()))
+      add("no TCP window limit", {"cluster.network.window=\"0B\""});
     if (network_.host_bandwidth) add("no cost per byte on the hosts", without_host_cost());
     if (network_.loss.probability > 0)
       add("no message loss", {"cluster.network.loss.probability=0"});
@@ -224,6 +229,11 @@ class Remedies {
       replace("download", &sim::ClientProperties::download, change.bandwidth);
       replace("upload", &sim::ClientProperties::upload, change.bandwidth);
     }
+    for (const auto& [key, rates] : {std::pair("port", &network.port), {"upload", &network.upload}})
+      if (is_all && *rates && change.bandwidth) {
+        *rates = std::vector{*change.bandwidth};
+        keys.push_back(std::string("cluster.network.") + key);
+      }
     if (network.server_bandwidth && change.bandwidth &&
         (is_all || change.link == server_link(run_.cluster()))) {
       network.server_bandwidth = change.bandwidth;
@@ -245,7 +255,8 @@ std::vector<WhatIfTrial> trials_for(const Retiming& run,
                                     const std::vector<analysis::PathPart>& parts) {
   Remedies remedies(run);
   for (const analysis::PathPart& part : parts)
-    if (remedies.trials().size() < kWhatIfParts) remedies.add_for(part);
+    if (remedies.trials().size() < kWhatIfParts || part.row.cause == "slow_start")
+      remedies.add_for(part);
   remedies.add_general();
   return remedies.trials();
 }

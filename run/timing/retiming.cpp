@@ -52,7 +52,9 @@ void require_valid_record(const results::ResultFile& file, int nodes) {
   const auto is_size = [](std::int64_t bytes) { return bytes >> (sim::kSizeBits - 6) == 0; };
   if ((record.step_ns.size() != 1 && std::ssize(record.step_ns) != nodes) ||
       !std::ranges::all_of(record.step_ns, is_time) ||
-      !std::ranges::all_of(record.variable_bytes, is_size) || !is_size(file.work.message_bytes))
+      !std::ranges::all_of(record.variable_bytes, is_size) ||
+      !std::ranges::all_of(record.tensor_bytes, is_size) || !is_size(record.buffer_bytes) ||
+      !is_size(file.work.message_bytes))
     base::refuse_file(file.summary.path,
                       "its step times or message sizes are missing or out of range",
                       "run it again");
@@ -80,7 +82,10 @@ sim::Cluster recorded_cluster(scenarios::Scenario scenario, const results::Resul
   nominal.clear();
   for (const std::int64_t ns : file.cluster.step_ns) nominal.emplace_back(ns);
   if (has_slow_clients(scenario)) nominal = {std::ranges::min(nominal)};
-  return make_cluster(scenario, {}, {file.work.message_bytes});
+  sim::Cluster cluster = make_cluster(scenario, {}, {file.work.message_bytes});
+  for (const std::int64_t size : file.cluster.tensor_bytes) cluster.tensors.push_back({size});
+  cluster.buffer_size = {file.cluster.buffer_bytes};
+  return cluster;
 }
 
 // A stored scenario has only the names of custom rules, which sim::is_users_own doesn't recognize.
@@ -144,6 +149,10 @@ Retimed Retiming::with(const std::vector<std::string>& overrides) const {
   sim::Cluster other = make_cluster(changed, {}, cluster().message_size);
   other.stays = cluster().stays;
   other.client = cluster().client;
+  if (!config.message_size) {
+    other.tensors = cluster().tensors;
+    other.buffer_size = cluster().buffer_size;
+  }
   if (loses_learner) return run_watched(parts_, other, {}, steps_);
   return run_watched(parts_, other, variable_bytes_, steps_);
 }

@@ -138,7 +138,7 @@ Overrides plain_run_overrides(const scenarios::Scenario& scenario, const sim::Cl
   if (!std::holds_alternative<sim::AllMembers>(config.members))
     all.emplace_back("cluster.members={kind=\"all\"}");
   if (cluster.gradient_bucket().count > 0 &&
-      (cluster.bucket || cluster.message_size > sim::kDdpBucket))
+      (cluster.bucket || cluster.message_size > cluster.first_bucket()))
     all.emplace_back("cluster.network.bucket=\"0B\"");
   if (config.clients > cluster.nodes)
     all.push_back(fmt::format("cluster.clients={}", cluster.nodes));

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "base/errors.h"
+#include "run/assembly/network.h"
 #include "run/notes/starvation.h"
 #include "run/resume/numerics.h"
 #include "run/timing/remedies.h"
@@ -105,7 +106,7 @@ void add_what_if(analysis::Explanation& explanation, const results::ResultFile& 
     row.overrides_json = overrides_json(overrides);
   }
   std::ranges::stable_sort(explanation.what_if, std::greater(), &analysis::WhatIf::saved_seconds);
-  if (run.cluster().fabric.window.count > 0)
+  if (may_fill_window(run.cluster()))
     explanation.notes.emplace_back(
         "cluster.network.window limits a message to one window per round trip, so removing latency "
         "lifts that limit too, while more bandwidth doesn't");

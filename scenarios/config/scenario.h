@@ -94,8 +94,8 @@ struct NetworkConfig {
   /// Total bandwidth of a host's concurrent messages: one value for all hosts, or one per host.
   /// Defaults to the port bandwidth of the link profile.
   std::optional<std::vector<base::Bandwidth>> port = {};
-  base::Bytes window{};         ///< TCP-like window; 0: unlimited
-  std::vector<int> hosts = {};  ///< host of each node; empty: node i on host i
+  std::optional<base::Bytes> window = {};  ///< 0: unlimited; default: that of TCP, if it applies
+  std::vector<int> hosts = {};             ///< host of each node; empty: node i on host i
   /// Bandwidth of a server through which exact averages go instead of an all-reduce.
   std::optional<base::Bandwidth> server_bandwidth = {};
   std::optional<sim::Servers> servers = {};  ///< needs Sharing::kFlows
@@ -105,8 +105,19 @@ struct NetworkConfig {
   std::optional<base::Bandwidth> host_bandwidth = {};  ///< see sim::LinkModel
   std::vector<sim::LinkChange> links = {};             ///< needs Sharing::kFlows
   std::optional<sim::NcclTransport> transport = {};    ///< default: from the link profile
+  sim::TcpConfig tcp = {};
   bool operator==(const NetworkConfig&) const = default;
+
+  /// Whether `port` or `upload` describe the links of a server's clients, which need no fabric.
+  bool has_links_to_server() const { return (port || upload) && server_bandwidth; }
 };
+
+/// Fills in what the link decides about TCP, before its rates replace its name.
+inline void keep_tcp(NetworkConfig& network, const sim::LinkProfile& link, bool keeps_bandwidth) {
+  if (!link.tcp) network.tcp.enabled = network.tcp.enabled.value_or(false);
+  if (keeps_bandwidth && network.tcp.enabled != false)
+    network.tcp.headers = network.tcp.headers.value_or(false);
+}
 
 /// Returns the number of hosts in the fabric. Requires nodes >= 1.
 inline int host_count(const NetworkConfig& network, int nodes) {
@@ -144,7 +155,9 @@ struct ClusterConfig {
   bool operator==(const ClusterConfig&) const = default;
 
   bool has_client_steps() const { return client_speeds && client_speeds->has_step_time(); }
-  bool has_client_links() const { return client_speeds && client_speeds->has_links(); }
+  bool has_client_links() const {
+    return (client_speeds && client_speeds->has_links()) || network.has_links_to_server();
+  }
 };
 
 // The [workload] table: the model and the dataset.

@@ -32,6 +32,8 @@ class FormerDefaults {
     ClusterConfig& cluster = scenario.cluster;
     row_("cluster.precision", cluster.precision, sim::Precision::kFloat32);
     if (cluster.network.link == kDefaultLink) of_default_link(cluster.network);
+    row_("cluster.network.tcp.enabled", cluster.network.tcp.enabled, false);
+    row_("cluster.network.window", cluster.network.window, base::Bytes{});
     of("topology", scenario.topology);
     if (scenario.script) return;
     row_("cluster.network.collective", cluster.network.collective, sim::AllReduce::kRing);

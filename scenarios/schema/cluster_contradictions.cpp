@@ -208,7 +208,7 @@ class ClusterContradictions : private Inspection {
     if (const int rows = cluster.client_speeds->rows; cluster.client_speeds->table && rows != all)
       add(table + ".table", fmt::format("found {} rows for {} clients", rows, all),
           "expected one for each of cluster.clients");
-    if (cluster.has_client_links() && cluster.network.sharing == sim::Sharing::kFlows)
+    if (cluster.client_speeds->has_links() && cluster.network.sharing == sim::Sharing::kFlows)
       add(table, "has latencies or bandwidths, but the links of a fabric belong to the nodes",
           "expected cluster.network.sharing = \"nic\" or \"none\", without a fabric, servers, port "
           "or upload");
@@ -296,10 +296,9 @@ class ClusterContradictions : private Inspection {
   void reject_flow_keys(const NetworkConfig& network) const {
     const std::pair<const char*, bool> keys[] = {
         {"fabric", !std::holds_alternative<sim::StarFabric>(network.fabric)},
-        {"port", network.port.has_value()},
-        {"upload", network.upload.has_value()},
+        {"port", network.port && !network.server_bandwidth},
+        {"upload", network.upload && !network.server_bandwidth},
         {"links", !network.links.empty() && !network.server_bandwidth},
-        {"window", network.window.count > 0},
         {"hosts", !network.hosts.empty()},
         {"servers", network.servers.has_value()}};
     for (const auto& [key, changed] : keys)
@@ -311,6 +310,8 @@ class ClusterContradictions : private Inspection {
   void check_fabric() const {
     const NetworkConfig& network = scenario_.cluster.network;
     if (!sound({"cluster.network", "topology"})) return;
+    check_ports(network);
+    check_uploads(network);
     if (network.sharing != sim::Sharing::kFlows) return reject_flow_keys(network);
     if (nodes() > kMaxFlowNodes)
       add("cluster.network.sharing", fmt::format("\"flows\" can't simulate {} nodes", nodes()),
@@ -323,8 +324,6 @@ class ClusterContradictions : private Inspection {
         (!network.hosts.empty() || std::holds_alternative<sim::Dgx1>(network.fabric)))
       return add("cluster.network.servers", "can't be combined with hosts or the fabric \"dgx1\"",
                  "expected only one way to group the nodes");
-    check_ports(network);
-    check_uploads(network);
     if (const auto* direct = std::get_if<sim::DirectFabric>(&network.fabric))
       check_direct(direct->graph, network);
     if (const auto* regions = std::get_if<sim::RegionFabric>(&network.fabric))

@@ -154,6 +154,7 @@ void override_link(NetworkConfig& network) {
   if (!network.link || (network.link == kDefaultLink && !network.bandwidth)) return;
   try {
     const sim::LinkProfile link = sim::load_link(*network.link);
+    if (network.link != kDefaultLink) keep_tcp(network, link, !network.bandwidth);
     network.latency = network.latency.value_or(link.latency);
     network.bandwidth = network.bandwidth.value_or(link.bandwidth);
     if (!network.transport) network.transport = link.transport;
@@ -186,6 +187,7 @@ void resolve_profiles(ClusterConfig& cluster) {
   NetworkConfig& network = cluster.network;
   if (!network.link || !sim::is_profile_path(*network.link)) return;
   const sim::LinkProfile link = sim::load_link(*network.link);
+  keep_tcp(network, link, true);
   network.latency = link.latency;
   network.bandwidth = link.bandwidth;
   if (network.sharing == sim::Sharing::kFlows && !network.port && link.port)
@@ -375,11 +377,10 @@ Format<NetworkConfig> network() {
            .affects = Affects::kTime})
       .add(&NetworkConfig::bucket, or_auto(bytes()),
            {.name = "bucket",
-            .doc =
-                "size of the buckets that are sent during the backward pass; `auto`: DDP's 25 MiB "
-                "for an all-reduce of gradients, unless one bucket is faster; 0: communication "
-                "follows the backward pass. A size also applies to gossip right after the "
-                "update, as in `dsgd`",
+            .doc = "size of the buckets that are sent during the backward pass; `auto`: for an "
+                   "all-reduce of gradients, DDP's 1 MiB and then 25 MiB; 0: communication "
+                   "follows the backward pass. A size also applies to gossip right after the "
+                   "update, as in `dsgd`",
             .affects = Affects::kTime})
       .add(&NetworkConfig::server_bandwidth, optional(bandwidth(), "no server"),
            {.name = "server_bandwidth",
@@ -397,26 +398,37 @@ Format<NetworkConfig> network() {
       .add(&NetworkConfig::port,
            optional(one_or_list(bandwidth(), "each host"), "from the link profile, or else B"),
            {.name = "port",
-            .doc = "with `flows`: total bandwidth of a node's concurrent messages in each "
-                   "direction; a single message is limited to B",
+            .doc =
+                "with `flows` or a server: total bandwidth of a node's concurrent messages in each "
+                "direction; a single message is limited to B",
             .affects = Affects::kTime})
-      .add(&NetworkConfig::upload,
-           optional(one_or_list(bandwidth(), "each host"), "equal to `port`"),
-           {.name = "upload",
-            .doc = "total bandwidth at which a host sends, if it is below `port`; it makes `flows` "
-                   "the default of `sharing`",
-            .affects = Affects::kTime})
+      .add(
+          &NetworkConfig::upload,
+          optional(one_or_list(bandwidth(), "each host"), "equal to `port`"),
+          {.name = "upload",
+           .doc =
+               "total bandwidth at which a host sends, if it is below `port`; without a server, it "
+               "makes `flows` the default of `sharing`",
+           .affects = Affects::kTime})
       .add(&NetworkConfig::links, list_of(table(sim::LinkChange::keys())),
            {.name = "links",
             .doc = "with `flows`: changes of links, each with a new `latency` or `bandwidth` and a "
                    "`link`: a name as in `consim explain`, `all`, `between_switches` or "
                    "`in_servers`",
             .affects = Affects::kTime})
-      .add(&NetworkConfig::window, bytes(),
-           {.name = "window",
-            .doc = "with `flows`: maximum unacknowledged bytes of a message, as in TCP, which "
-                   "limits its rate to window / (2α); 0: unlimited",
-            .affects = Affects::kTime})
+      .add(
+          &NetworkConfig::tcp, table(sim::TcpConfig::keys()),
+          {.name = "tcp",
+           .doc = "the costs of TCP, which `nccl`, `gloo` and `backend` pay on a link that carries "
+                  "it: headers, slow start and the `window`",
+           .affects = Affects::kTime})
+      .add(
+          &NetworkConfig::window, or_auto(bytes()),
+          {.name = "window",
+           .doc = "maximum unacknowledged bytes of a connection, which limits its rate to window / "
+                  "(2α); 0: unlimited; `auto`: with `tcp`, the 3.1 MB that Linux's default send "
+                  "buffer allows",
+           .affects = Affects::kTime})
       .add(&NetworkConfig::hosts, list_of(integer<int>(0, kMaxFlowNodes - 1)),
            {.name = "hosts",
             .doc = "with `flows`: index of each node's host (an endpoint of the fabric), from 0; "
@@ -440,7 +452,7 @@ Format<NetworkConfig> network() {
             .doc = "how NCCL moves data over the link, for `collective = \"nccl\"` and scripts",
             .affects = Affects::kTime})
       .check([](NetworkConfig& network, const Given& given) {
-        const bool needs_flows = network.servers || network.upload ||
+        const bool needs_flows = network.servers || (network.upload && !network.server_bandwidth) ||
                                  std::holds_alternative<sim::StoreFabric>(network.fabric);
         if (needs_flows && !given.has("sharing")) network.sharing = sim::Sharing::kFlows;
         return true;

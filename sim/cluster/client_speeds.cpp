@@ -75,6 +75,7 @@ Cluster in_step(Cluster cluster, std::int64_t step) {
   if (has_client_links(cluster)) {
     const bool has_latencies = !cluster.speeds->latency.empty();
     Fabric star{.hosts = cluster.nodes, .switches = 1};
+    star.window = cluster.link.window;
     if (!has_latencies) star.latency = cluster.link.latency;
     for (base::NodeId node = 0; node < cluster.nodes; ++node) {
       const auto [latency, download, upload] = link_of(cluster, node, step);

@@ -49,12 +49,12 @@ Cluster as_nccl(Cluster cluster) {
 CollectiveCost server_cost(const Cluster& cluster, base::Bytes size) {
   const LinkModel& link = cluster.link;
   const double share = cluster.server_bandwidth.value().bytes_per_second / cluster.nodes;
-  const base::Bandwidth rate{std::min(link.bandwidth.bytes_per_second, share)};
+  const base::Bandwidth rate{std::min(link.rate().bytes_per_second, share)};
   CollectiveCost cost;
   cost.duration = times(2, link.overhead + link.latency + base::transfer_time(size, rate));
   cost.bytes_sent = size;
   const base::Duration alone =
-      base::transfer_time(size, std::min(link.bandwidth, cluster.server_bandwidth.value()));
+      base::transfer_time(size, std::min(link.rate(), cluster.server_bandwidth.value()));
   cost.breakdown.delays = {{Cause::kLatency, 0, 0, link.overhead + link.latency},
                            {Cause::kTransfer, 0, 0, alone},
                            {Cause::kQueueing, 0, 0, base::transfer_time(size, rate) - alone}};
@@ -65,6 +65,8 @@ CollectiveCost server_cost(const Cluster& cluster, base::Bytes size) {
        {Delay{Cause::kTransfer, 0, 0, link.host_time(size)}, {Cause::kLoss, 0, 0, times(2, lost)}})
     if (more.duration.count() > 0) cost.add(more);
   cost.copies = mean_copies(cluster.loss);
+  cost.relay = Relay::kServer;
+  cost.stream = {0, cluster.nodes, {size, rate, 2 * link.latency}};
   return cost;
 }
 

@@ -34,7 +34,11 @@ struct NcclNetwork {
 
 struct ClientSpeeds;
 
-inline constexpr base::Bytes kDdpBucket{25 << 20};  ///< PyTorch's default `bucket_cap_mb`
+/// PyTorch's default `bucket_cap_mb`, and the size of the first bucket with that default.
+inline constexpr base::Bytes kDdpBucket{25 << 20}, kFirstDdpBucket{1 << 20};
+
+/// When a TCP connection has to grow its congestion window (tcp.h).
+enum class SlowStart : std::uint8_t { kNever, kWhenNew, kAfterIdle };
 
 struct Cluster {
   int nodes = 1;
@@ -53,8 +57,7 @@ struct Cluster {
   /// Rate of summing received data.
   base::Bandwidth reduction{std::numeric_limits<double>::infinity()};
   /// Size of the buckets that are sent during the backward pass; 0 disables the overlap. Without a
-  /// size, an all-reduce of gradients has kDdpBucket unless one bucket is faster, and gossip has
-  /// none.
+  /// size, an all-reduce of gradients has DDP's (ddp.h), and gossip has none.
   std::optional<base::Bytes> bucket = base::Bytes{};
   base::Bytes message_size = {};  ///< size of one uncompressed variable on the wire
   /// Fraction of a step that its last micro-batch takes. Only that backward pass can overlap.
@@ -67,7 +70,14 @@ struct Cluster {
   /// Returns the client that a node runs in a step. Null if node i runs client i.
   std::function<base::NodeId(base::NodeId, std::int64_t)> client = {};
   int servers = 0;  ///< number of nodes that compute no gradients, in an asynchronous run
+  SlowStart slow_start = SlowStart::kNever;
+  /// Sizes of the model's parameter tensors, which add up to message_size, or none if unknown.
+  std::vector<base::Bytes> tensors = {};
+  base::Bytes buffer_size = {};  ///< of the model's buffers, which DDP broadcasts
 
+  base::Bytes first_bucket() const {
+    return bucket.value_or(is_library(all_reduce) ? kFirstDdpBucket : kDdpBucket);
+  }
   base::Bytes gossip_bucket() const { return bucket.value_or(base::Bytes{}); }
   base::Bytes gradient_bucket() const { return bucket.value_or(kDdpBucket); }
   /// Replaces `step_time` if sampled clients are stragglers: one value per client, or none.

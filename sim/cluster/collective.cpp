@@ -86,6 +86,17 @@ base::NodeId partner_of(const CollectiveExchange& exchange, base::NodeId node) {
 
 }  // namespace
 
+void CollectiveCost::append(const CollectiveCost& other, int nodes) {
+  std::vector<base::Bytes> both;
+  for (base::NodeId node = 0; node < nodes; ++node)
+    both.push_back({bytes_of(node).count + other.bytes_of(node).count});
+  by_node = std::move(both);
+  bytes_sent.count += other.bytes_sent.count;
+  duration = std::min(duration + other.duration, base::kMaxModeledDuration);
+  breakdown.delays.append_range(other.breakdown.delays);
+  breakdown.traffic.append_range(other.breakdown.traffic);
+}
+
 base::NodeId target_of(const CollectiveExchange& exchange, base::NodeId node, int nodes) {
   const bool even = node % 2 == 0, paired = node < 2 * exchange.pairs;
   switch (exchange.pattern) {

@@ -31,6 +31,7 @@
 #include <array>
 #include <cmath>
 #include <functional>
+#include <limits>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -63,21 +64,57 @@ inline std::string_view name_of(AllReduce kind) {
   return kAllReduceNames[static_cast<std::size_t>(kind)];
 }
 
+/// Returns whether the kind stands for a real library, and not for a textbook algorithm.
+inline bool is_library(AllReduce kind) {
+  return kind == AllReduce::kNccl || kind == AllReduce::kGloo || kind == AllReduce::kBackend;
+}
+
 /// Maximum number of nodes of a butterfly on a fabric, where each pair's message is routed.
 inline constexpr int kMaxButterflyNodes = 512;
 
+/// Bytes that a connection is given at once (tcp.h).
+struct Burst {
+  base::Bytes size = {};
+  base::Bandwidth rate = {};  ///< of the connection, if it has its ports to itself
+  base::Duration round_trip = {};
+  std::int64_t count = 1;  ///< number of such bursts that follow each other
+  /// Bandwidths of the sender's and the receiver's port, which other connections share.
+  base::Bandwidth upload{std::numeric_limits<double>::infinity()}, download = upload;
+
+  double bytes_per_round_trip() const {
+    return rate.bytes_per_second * 1e-9 * static_cast<double>(round_trip.count());
+  }
+};
+
+/// The connection that limits a library's collective. Nodes are numbered within its group, and the
+/// server follows them.
+struct Stream {
+  base::NodeId from = 0, to = 0;  ///< equal if the collective uses no such connection
+  Burst burst = {};
+  base::Duration busy = {};    ///< time for which the collective fills the connection
+  base::Duration lead = {};    ///< time that it has been sending when its cost begins
+  base::Duration hidden = {};  ///< a stall up to this long doesn't delay its end
+};
+
+/// What answers the nodes of a collective, if they don't send to each other.
+enum class Relay : std::uint8_t { kNone, kServer, kStore };
+
 struct CollectiveCost {
   base::Duration duration{};
-  base::Bytes bytes_sent;  ///< per node, without retransmissions
-  int pairs = 0;           ///< leading (even, odd) node pairs whose traffic differs from bytes_sent
-  base::Bytes even, odd;   ///< bytes sent by the even and the odd node of such a pair
+  base::Bytes bytes_sent = {};  ///< per node, without retransmissions
+  int pairs = 0;  ///< leading (even, odd) node pairs whose traffic differs from bytes_sent
+  base::Bytes even = {}, odd = {};  ///< bytes sent by the even and the odd node of such a pair
   std::vector<base::Bytes> by_node = {};  ///< if not empty, it replaces the above
   Breakdown breakdown = {};               ///< only for a collective on a Cluster
   AllReduce kind = AllReduce::kRing;      ///< on a Cluster: the algorithm, which is never kFastest
   double copies = 1;                      ///< mean number of times that a message is sent
   int readers = 1;                        ///< number of nodes that receive each message
   std::optional<base::Bytes> reply = {};  ///< what a server sends each node, if not bytes_sent
+  Relay relay = Relay::kNone;
+  Stream stream = {};
 
+  /// Adds the time and the traffic of another collective among these nodes.
+  void append(const CollectiveCost& other, int nodes);
   /// Makes the collective longer by this delay.
   void add(const Delay& delay) {
     duration = std::min(duration + delay.duration, base::kMaxModeledDuration);
@@ -91,6 +128,17 @@ struct CollectiveCost {
     if (!by_node.empty()) return by_node[static_cast<std::size_t>(node)];
     if (node >= 2 * pairs) return bytes_sent;
     return node % 2 == 0 ? even : odd;
+  }
+
+  struct Traffic {
+    base::Bytes sent, received, relayed;  ///< the last is what the relay sends for this node
+  };
+  /// Returns a node's bytes on the wire. Uploads to a store aren't lost.
+  Traffic traffic_of(base::NodeId node) const {
+    const base::Bytes bytes = bytes_of(node);
+    const base::Bytes received = reply.value_or(base::Bytes{readers * bytes.count});
+    return {relay == Relay::kStore ? bytes : with_copies(bytes), received,
+            relay == Relay::kNone ? base::Bytes{} : with_copies(received)};
   }
 };
 

@@ -55,6 +55,7 @@ CollectiveCost store_cost(const Cluster& cluster, base::Bytes size) {
   cost.duration += base::transfer_time(others, cluster.reduction);
   cost.bytes_sent = size;
   cost.readers = n - 1;
+  cost.relay = Relay::kStore;
   return cost;
 }
 

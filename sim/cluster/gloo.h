@@ -24,6 +24,8 @@
 
 namespace consim::sim {
 
+inline constexpr base::Bytes kGlooInFlight{2 << 20};  ///< on each connection of a ring
+
 struct GlooPass {
   std::int64_t segments = 2;  ///< K, which each node sends
   base::Bytes segment = {};

@@ -95,7 +95,13 @@ class Rounds {
   void gloo_all_to_all() {
     send_to_all();
     await_receivers();
+    // In step k, it sends to node k − 1 and then announces its receive from node n − 1 − k.
+    const auto late = std::ranges::stable_partition(
+        round_, [&](const Transfer& one) { return one.to != n_ - 1 || 2 * (one.from + 1) > n_; });
+    const std::vector second(late.begin(), late.end());
+    round_.erase(late.begin(), late.end());
     network_.stream(round_, cost_);
+    network_.stream(second, cost_);
   }
   void nccl_all_to_all() {
     if (Nccl nccl(group_); nccl.servers() > 1) {
@@ -203,7 +209,10 @@ GroupCost cost_in_rounds(const Cluster& cluster, const GroupCall& call) {
 
 GroupCost cost_of_all_reduce(const Cluster& group, AllReduce kind, base::Bytes size) {
   const CollectiveCost cost = all_reduce_cost(group, kind, size);
-  GroupCost all{.duration = cost.duration, .breakdown = cost.breakdown, .kind = cost.kind};
+  GroupCost all{.duration = cost.duration,
+                .breakdown = cost.breakdown,
+                .kind = cost.kind,
+                .stream = cost.stream};
   for (base::NodeId i = 0; i < group.nodes; ++i)
     all.sent.push_back(cost.with_copies(all.received.emplace_back(cost.bytes_of(i))));
   return all;
@@ -222,6 +231,8 @@ GroupCost cost_of_call(const Cluster& cluster, const GroupCall& call) {
   }
   GroupCost cost = cost_in_rounds(cluster, call);
   cost.kind = own;
+  if (cluster.nodes > 1)
+    cost.stream = ring_stream(cluster, own, cluster.nodes - 1, std::ranges::max(cost.sent));
   return cost;
 }
 

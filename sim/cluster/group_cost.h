@@ -20,8 +20,10 @@
 // all-gather, reduce-scatter and all-to-all follow nccl.h.
 //
 // gloo sends only after the receiver has said that it is ready. That adds α to each round of a
-// barrier, and once to a broadcast, scatter, gather or all-to-all, which sends all its messages at
-// once. All-gather and reduce use the ring of gloo.h, and a reduce-scatter is a whole all-reduce.
+// barrier, and once to a broadcast, scatter, gather or all-to-all. The latter sends all its
+// messages at once, but the notices of the last node to arrive queue behind its data, so half of
+// the messages to it follow in a second round. All-gather and reduce use the ring of gloo.h, and a
+// reduce-scatter is a whole all-reduce.
 //
 //   group_cost(subcluster(cluster, {0, 2}), {GroupOperation::kBroadcast, 0, {{1024}, {1024}}});
 //
@@ -62,6 +64,7 @@ struct GroupCost {
   std::vector<base::Bytes> sent = {}, received = {};  ///< by node
   Breakdown breakdown = {};
   AllReduce kind = AllReduce::kRing;  ///< of an all-reduce; otherwise that of the backend
+  Stream stream = {};
 };
 
 /// Returns the cost of a collective among all nodes of the cluster.

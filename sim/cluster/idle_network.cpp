@@ -20,9 +20,9 @@ LastArrival last_on_ports(const Cluster& cluster, const std::vector<Transfer>& m
   for (const std::size_t i : order) {
     const auto& [from, to, size] = messages[i];
     const base::Time begin = base::kStart + ready[i];
-    const base::Time end = cluster.link.sharing == Sharing::kNone
-                               ? network.deliver_directly(begin, size)
-                               : network.carry({from, to}, begin, size);
+    const base::Time end = std::max(
+        begin + cluster.link.latency + base::transfer_time(size, cluster.link.rate()),
+        cluster.link.sharing == Sharing::kNone ? begin : network.carry({from, to}, begin, size));
     if (end - base::kStart > last.duration) last = {end - base::kStart, i};
   }
   return last;
@@ -41,7 +41,7 @@ std::array<Delay, 3> split_message(const Cluster& cluster, const Route* route,
       std::min(total, link.overhead + (route ? route->latency : link.latency));
   const base::Duration transfer = std::min(
       total - latency,
-      base::transfer_time(message.size, route ? rate_of(cluster.fabric, *route) : link.bandwidth));
+      base::transfer_time(message.size, route ? rate_of(cluster.fabric, *route) : link.rate()));
   const base::NodeId from = route ? message.from : 0, to = route ? message.to : 0;
   return {{{Cause::kLatency, from, to, latency},
            {Cause::kTransfer, from, to, transfer},
@@ -147,7 +147,7 @@ std::vector<RingHop> IdleNetwork::streams(const std::vector<Transfer>& messages)
     const Route* way = route(one);
     base::Duration alone = hosts[static_cast<std::size_t>(one.from)];
     lengthen(alone,
-             base::transfer_time(one.size, way ? rate_of(cluster_.fabric, *way) : link.bandwidth));
+             base::transfer_time(one.size, way ? rate_of(cluster_.fabric, *way) : link.rate()));
     hops.push_back({way ? way->latency : link.latency, std::max(alone, busiest)});
   }
   return hops;

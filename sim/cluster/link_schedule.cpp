@@ -5,18 +5,25 @@
 namespace consim::sim {
 
 LinkSchedule::LinkSchedule(const Cluster& cluster)
-    : routes_(cluster.fabric), free_at_(2 * cluster.fabric.cables.size(), base::kStart) {}
+    : free_at_(2 * std::max(cluster.fabric.cables.size(), static_cast<std::size_t>(cluster.nodes)),
+               base::kStart) {
+  if (cluster.link.sharing == Sharing::kFlows) routes_.emplace(cluster.fabric);
+}
 
 LinkLoads LinkSchedule::loads(const Cluster& group, const GroupCost& cost) {
   LinkLoads loads;
-  for (const auto& [from, to, size] : cost.breakdown.traffic) {
-    const HostPair hosts{host_of(group, from), host_of(group, to)};
-    for (const int channel : routes_.between(hosts).channels) {
-      const base::Duration more =
-          base::transfer_time(size, bandwidth_of(routes_.fabric(), channel));
-      loads[channel] = std::min(loads[channel] + more, cost.duration);
-    }
+  const auto add = [&](int channel, base::Bytes size, base::Bandwidth rate) {
+    loads[channel] = std::min(loads[channel] + base::transfer_time(size, rate), cost.duration);
+  };
+  for (base::NodeId i = 0; group.link.sharing == Sharing::kNic && i < group.nodes; ++i) {
+    add(2 * host_of(group, i), cost.sent[static_cast<std::size_t>(i)], group.link.bandwidth);
+    add(2 * host_of(group, i) + 1, cost.received[static_cast<std::size_t>(i)],
+        group.link.bandwidth);
   }
+  if (!routes_) return loads;
+  for (const auto& [from, to, size] : cost.breakdown.traffic)
+    for (const int channel : routes_->between({host_of(group, from), host_of(group, to)}).channels)
+      add(channel, size, bandwidth_of(routes_->fabric(), channel));
   return loads;
 }
 

@@ -6,7 +6,7 @@
 #include <cmath>
 #include <cstdint>
 
-#include "sim/cluster/cluster.h"
+#include "sim/cluster/network_cost.h"
 
 namespace consim::sim {
 namespace {
@@ -30,13 +30,16 @@ std::int64_t power_of_two_above(double count) {
   return std::bit_ceil(static_cast<unsigned>(std::clamp(std::ceil(count), 1.0, 64.0)));
 }
 
+int ports_of_gpu(const NcclNetwork& nccl) { return std::max(1, nccl.ports / nccl.gpus); }
+
 SendChannels channels_between_servers(const NcclNetwork& nccl, base::Bandwidth port, int ranks) {
-  const int rings = std::min({nccl.ports, nccl.gpus, ranks});
+  const int own = ports_of_gpu(nccl);
+  const int rings = std::min(nccl.ports, own * std::min(nccl.gpus, ranks));
   const std::int64_t all =
       power_of_two_above(std::min(16, rings * (port.bytes_per_second < 25e9 ? 2 : 4)));
   const auto declared = nccl.transport.channels_per_peer;
-  std::int64_t per_peer =
-      power_of_two_above(declared ? *declared : port.bytes_per_second / kNetworkChannelRate);
+  std::int64_t per_peer = power_of_two_above(
+      declared ? *declared : own * std::max(1.0, port.bytes_per_second / kNetworkChannelRate));
   while (per_peer > 1 && per_peer * (declared ? 1 : base::divide_up(ranks, 8)) > all) per_peer /= 2;
   return {.all = all, .per_peer = per_peer, .most = 128 << 10};
 }
@@ -51,13 +54,22 @@ SendCost nccl_send_cost(const Cluster& cluster, const Route* route, base::Bytes 
   const bool is_local = nccl.transport.direct || (route && !route->crosses_port);
   const bool has_one_server = nccl.transport.direct || (is_local && ranks <= nccl.gpus);
   // The fabric joins the ports of a server into one link, and limits a message to one of them.
-  const base::Bandwidth port =
-      route && !is_local ? rate_of(cluster.fabric, *route) : cluster.link.bandwidth;
+  const base::Bandwidth port = route && !is_local
+                                   ? std::min(rate_of(cluster.fabric, *route), cluster.fabric.limit)
+                                   : cluster.link.bandwidth;
   const SendChannels channels =
       has_one_server ? SendChannels{} : channels_between_servers(nccl, port, ranks);
   const double used = channels.used_by(size, ranks);
   if (is_local) return {8400ns, {used * kLocalChannelRate}};
-  return {8400ns + 14us + nccl.transport.overhead, {used * kNetworkChannelRate}};
+  const double most = ports_of_gpu(nccl) > 1 ? port.bytes_per_second : kNetworkChannelRate;
+  return {8400ns + 14us + nccl.transport.overhead, {used * std::min(kNetworkChannelRate, most)}};
+}
+
+Fabric fabric_of_sends(const Cluster& cluster) {
+  Fabric fabric = cluster.fabric;
+  if (cluster.nccl && sends_with_nccl(cluster))
+    fabric.limit.bytes_per_second *= ports_of_gpu(*cluster.nccl);
+  return fabric;
 }
 
 }  // namespace consim::sim

@@ -10,10 +10,11 @@
 // S is that of the protocol Simple, and h is NcclTransport::overhead (nccl.h).
 //
 // A communicator of n ranks on several servers has C channels: two for each port that a server
-// uses, or four from 25 GB/s, and 16 at most. A peer gets enough of them to fill a port, but that
-// number is halved until k·⌈n/8⌉ ≤ C. With eight ports of 400 Gbit/s, k is 4 up to 32 ranks, 2 up
-// to 64, and 1 beyond, also for peers in the same server. NcclTransport::channels_per_peer replaces
-// this rule. Within one server, a peer may get all C = 32 channels.
+// uses, or four from 25 GB/s, and 16 at most. A peer gets enough of them to fill all ports of its
+// GPU, which they take in turn. That number is halved until k·⌈n/8⌉ ≤ C. With eight ports of 400
+// Gbit/s, k is 4 up to 32 ranks, 2 up to 64, and 1 beyond, also for peers in the same server.
+// NcclTransport::channels_per_peer replaces this rule. Within one server, a peer may get all C = 32
+// channels.
 //
 // A message starts with C/n of its peer's channels, and doubles them while each has more than
 // 128 KiB to move, or 16 MiB on one server. So a slightly larger message can be faster.
@@ -32,6 +33,7 @@
 namespace consim::sim {
 
 struct Cluster;
+struct Fabric;
 struct Route;
 
 /// The library that sends a message; by default none.
@@ -48,5 +50,9 @@ struct SendCost {
 /// `route` is null without a fabric. The `ranks` of the communicator are taken to be consecutive.
 /// Sends within a host or through a store cost nothing.
 SendCost nccl_send_cost(const Cluster& cluster, const Route* route, base::Bytes size, int ranks);
+
+/// Returns the cluster's fabric, on which a message may use all ports of its GPU if NCCL may send
+/// it. Cluster::fabric limits it to one.
+Fabric fabric_of_sends(const Cluster& cluster);
 
 }  // namespace consim::sim

@@ -27,7 +27,9 @@ double round_seconds(const LinkModel& link, double busiest, base::Bytes message)
                       (link.host_bandwidth ? size / link.host_bandwidth->bytes_per_second : 0);
   const double transfer = size / link.bandwidth.bytes_per_second;
   const double interval = link.sharing == Sharing::kNic ? std::max(work, transfer) : work;
-  return work + (busiest - 1) * interval + transfer + base::seconds(link.latency);
+  const double alone = size / link.rate().bytes_per_second;
+  return std::max(work + (busiest - 1) * interval + transfer, busiest * work + alone) +
+         base::seconds(link.latency);
 }
 
 namespace {
@@ -147,7 +149,7 @@ std::vector<RingHop> ring_hops(const Cluster& cluster, base::Bytes chunk) {
   const LinkModel& link = cluster.link;
   if (link.sharing != Sharing::kFlows)
     return {{link.latency, link.overhead + std::max(link.host_time(chunk),
-                                                    base::transfer_time(chunk, link.bandwidth))}};
+                                                    base::transfer_time(chunk, link.rate()))}};
   Flows idle(cluster.fabric);
   std::vector<RingHop> hops;
   std::map<Flows::Id, std::size_t> senders;
@@ -187,6 +189,7 @@ double round_seconds(const Cluster& cluster, const topologies::MixingMatrix& w,
   Cluster lossless = cluster;
   lossless.nodes = std::max(cluster.nodes, w.nodes());
   lossless.loss = {};
+  lossless.fabric = fabric_of_sends(cluster);
   if (cluster.fabric.is_store) return base::seconds(stored_time(lossless, messages));
   Breakdown unused;
   const base::Duration plain = IdleNetwork(lossless).run(messages, 1, unused);
@@ -241,6 +244,7 @@ CollectiveCost all_gather_cost(const Cluster& cluster, AllReduce kind, base::Byt
     cost.bytes_sent = ring.received.front();
     cost.breakdown = std::move(ring.breakdown);
     cost.kind = ring.kind;
+    cost.stream = ring.stream;
     cost.copies = mean_copies(cluster.loss);
     return cost;
   }
@@ -255,22 +259,31 @@ CollectiveCost all_gather_cost(const Cluster& cluster, AllReduce kind, base::Byt
   return cost;
 }
 
-CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes size) {
-  const base::Bytes bucket = cluster.gradient_bucket();
-  if (bucket.count == 0 || size <= bucket) return all_reduce_cost(cluster, kind, size);
-  const std::int64_t buckets = base::divide_up(size.count, bucket.count);
-  CollectiveCost cost = all_reduce_cost(cluster, kind, {base::divide_up(size.count, buckets)});
-  const double backward =
-      base::seconds(std::ranges::max(cluster.step_time)) * cluster.last_micro_batch * 2 / 3;
-  const double hidden = backward * (1 - 1 / static_cast<double>(buckets));
-  const double all = static_cast<double>(buckets) * base::seconds(cost.duration);
-  cost.duration = std::max(cost.duration, base::round_seconds(all - hidden));
-  for (base::Bytes* bytes : {&cost.bytes_sent, &cost.even, &cost.odd}) bytes->count *= buckets;
-  for (base::Bytes& bytes : cost.by_node) bytes.count *= buckets;
-  cost.breakdown.repeat(buckets);
-  if (cluster.bucket) return cost;
-  CollectiveCost whole = all_reduce_cost(cluster, kind, size);
-  return whole.duration <= cost.duration ? whole : cost;
+// Of equal latencies, the first counts, so that a group always uses the same connection.
+Stream ring_stream(const Cluster& cluster, AllReduce library, std::int64_t steps,
+                   base::Bytes sent) {
+  const bool is_gloo = library == AllReduce::kGloo;
+  if (!is_library(library) || cluster.nodes == 1 || cluster.fabric.is_store || sent.count == 0 ||
+      (!is_gloo && cluster.slow_start == SlowStart::kNever))
+    return {};
+  const Cluster used = is_gloo ? cluster : as_nccl(cluster);
+  const base::Bytes chunk{base::divide_up(sent.count, steps)};
+  const std::vector<RingHop> hops = ring_hops(used, chunk);
+  IdleNetwork network(used);
+  Stream stream{.busy = times(steps, std::ranges::max(hops, {}, &RingHop::sending).sending)};
+  for (base::NodeId i = 0; i < std::ssize(hops); ++i) {
+    const auto [latency, sending] = hops[static_cast<std::size_t>(i)];
+    const base::NodeId next = (i + 1) % cluster.nodes;
+    const Route* route = network.route({i, next});
+    if ((route && !route->crosses_port) || 2 * latency <= stream.burst.round_trip) continue;
+    stream.from = i, stream.to = next;
+    stream.burst = {
+        is_gloo ? std::min(chunk, kGlooInFlight) : chunk,
+        {static_cast<double>(chunk.count) / base::seconds(std::max(sending, base::Duration{1}))},
+        2 * latency,
+        steps};
+  }
+  return stream;
 }
 
 CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Bytes size) {
@@ -279,6 +292,8 @@ CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Byt
   if (kind == AllReduce::kBackend) kind = AllReduce::kNccl;  // PyTorch's default for GPUs
   CollectiveCost cost = cost_of_algorithm(cluster, kind, size);
   cost.kind = kind;
+  if (cluster.nodes > 1)
+    cost.stream = ring_stream(cluster, kind, 2 * (cluster.nodes - 1), cost.bytes_sent);
   cost.copies = mean_copies(cluster.loss);
   cost.duration = std::min(cost.duration, base::kMaxModeledDuration);
   merge_delays(cost.breakdown.delays);

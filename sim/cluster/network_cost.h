@@ -57,12 +57,10 @@ CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Byt
 /// nothing is summed. Complexity: that of the all-reduce.
 CollectiveCost all_gather_cost(const Cluster& cluster, AllReduce kind, base::Bytes all);
 
-/// Returns the cost of a gradient all-reduce in k buckets that overlaps with the backward pass. The
-/// backward pass takes two thirds of the step time c and produces the buckets one by one. If one
-/// bucket's all-reduce takes a, then max(a, k a − (1 − 1/k) 2c/3) remains after the pass. Without
-/// Cluster::bucket, the all-reduce starts only after the pass. With gradient accumulation, c is the
-/// time of the last micro-batch. Source: li2020pytorch.
-CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes size);
+/// Returns the farthest connection of a library's ring, on which each node sends these bytes in
+/// `steps` >= 1 chunks. It stands for the library's other patterns too. It is empty for a textbook
+/// algorithm, and where nothing depends on it.
+Stream ring_stream(const Cluster& cluster, AllReduce library, std::int64_t steps, base::Bytes sent);
 
 /// Returns the hops of a ring through all nodes, for chunks of this size: one per node on a fabric,
 /// and otherwise one for all. Requires at least two nodes.

@@ -8,23 +8,28 @@
 //   max_j  (o + α_j + m/D_j)  +  k c_j  +  (o + α_j + m/U_j)
 //
 // as long as the server's bandwidth S suffices. Otherwise, concurrent transfers in one direction
-// share S with max-min fairness, as in flows.h. One average is under way at a time.
+// share S with max-min fairness (shared_link.h). Over TCP, each transfer may first stall (tcp.h).
+// One average is under way at a time.
 //
-//   ServerTransfers server(cluster);
+//   ServerTransfers server(cluster, tcp);
 //   for (node …) server.upload(node, step, now, size);
 //   server.close(server.closing({.all = n}, end)->due);
 //   server.download(node, step + 1).end();
 //
-// Complexity: O(nodes) per call, or O(nodes²) if the clients' bandwidths add up to more than S.
+// Complexity: O(n log n) per average of n nodes.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <queue>
 #include <vector>
 
 #include "base/archive.h"
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/fabrics/delays.h"
+#include "sim/cluster/shared_link.h"
+#include "sim/cluster/tcp.h"
 
 namespace consim::sim {
 
@@ -32,11 +37,17 @@ namespace consim::sim {
 struct ServerTransfer {
   base::Time begin = base::kEndOfTime;  ///< the default stands for no transfer
   base::Duration latency = {}, transfer = {}, queueing = {};
+  base::Duration stall = {};  ///< for TCP's slow start
 
   bool exists() const { return begin != base::kEndOfTime; }
-  base::Time end() const { return begin + latency + transfer + queueing; }
+  base::Time end() const { return begin + latency + stall + transfer + queueing; }
   /// Appends the delays that remain at `now`.
   void add_rest(std::vector<Delay>& delays, base::NodeId node, base::Time now) const;
+  template <class Archive>
+  void persist(Archive& archive) {
+    archive(begin, latency, transfer, queueing);
+    archive.since(18, stall);
+  }
   void check_loaded() const;
 };
 
@@ -45,8 +56,8 @@ class ServerTransfers {
   static bool is_needed(const Cluster& cluster) {
     return cluster.speeds && cluster.server_bandwidth;
   }
-  /// Keeps a reference to the cluster.
-  explicit ServerTransfers(const Cluster& cluster);
+  /// Keeps references to both.
+  ServerTransfers(const Cluster& cluster, TcpConnections& tcp);
 
   /// Begins the node's upload at `earliest`, or after its download. Returns it without queueing.
   const ServerTransfer& upload(base::NodeId node, std::uint32_t step, base::Time earliest,
@@ -59,8 +70,8 @@ class ServerTransfers {
   struct Closing {
     base::Time quorum_met, due;
   };
-  /// Returns when the average is ready if no further upload begins. Returns nothing if too few
-  /// uploads would have arrived by `now` even without queueing.
+  /// Returns when the average is ready, or an earlier time at which to ask again. Returns nothing
+  /// if too few uploads would have arrived by `now` even without queueing.
   std::optional<Closing> closing(const Wanted& wanted, base::Time now);
   /// Ends the uploads, and returns them by node. Requires a call of `closing` since the last one.
   std::vector<ServerTransfer> close(base::Time now);
@@ -76,19 +87,36 @@ class ServerTransfers {
     archive.in_place(uploads_, downloads_);
     archive(size_, step_, awaits_receivers_);
     base::require_loaded(size_.count >= 0, "invalid size of an average");
-    if constexpr (Archive::kLoading) is_shared_ = false;
+    if constexpr (Archive::kLoading) {
+      round_.reset();
+      for (base::NodeId node = 0; node < cluster_.nodes; ++node)
+        if (uploads_[static_cast<std::size_t>(node)].exists()) enter(node);
+    }
   }
 
  private:
-  void share(std::vector<ServerTransfer>& transfers) const;
+  /// The progress of the uploads, which follows from uploads_.
+  struct Round {
+    SharedLink link;
+    std::priority_queue<base::Time, std::vector<base::Time>, std::greater<>> unqueued_ends = {};
+    std::int64_t begun = 0;
+    std::vector<base::NodeId> arrived = {};  ///< in order
+  };
+
+  SharedLink idle_link() const;
+  void start(ServerTransfer& one, const TcpConnections::Id& connection, base::Duration latency,
+             base::Bandwidth bandwidth);
+  void enter(base::NodeId node);
+  void start_downloads(std::int64_t step);
 
   const Cluster& cluster_;
+  TcpConnections& tcp_;
   Members members_;
   std::vector<ServerTransfer> uploads_, downloads_;  ///< by node
   base::Bytes size_ = {};                            ///< of the latest upload or reply
   std::uint32_t step_ = 0;                           ///< of the latest upload
   bool awaits_receivers_ = false;                    ///< whether downloads_ has only their begins
-  bool is_shared_ = false;                           ///< whether uploads_ has its queueing
+  std::optional<Round> round_;
 };
 
 /// Returns the time of an average that all clients of step 0 begin at once, until all have it.

@@ -1,7 +1,7 @@
 // The buckets in which a node sends a message during its backward pass (Outbox::overlap).
 //
-// A message of m bytes has k = ⌈m / Cluster::bucket⌉ buckets. As for an all-reduce (gradient_cost
-// in sim/cluster/network_cost.h), the backward pass takes two thirds of the time c of the last
+// A message of m bytes has k = ⌈m / Cluster::bucket⌉ buckets. As for an all-reduce
+// (sim/cluster/ddp.h), the backward pass takes two thirds of the time c of the last
 // micro-batch, and produces the buckets at equal intervals. So bucket j is ready (1 − j/k) · 2c/3
 // before the gradient is. The first k − 1 buckets only take time. The last one is the algorithm's
 // own message, which carries the variables.

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/errors.h"
 #include "sim/cluster/client_speeds.h"
+#include "sim/cluster/ddp.h"
 #include "sim/cluster/network_cost.h"
 
 namespace consim::sim {
@@ -54,12 +55,12 @@ std::vector<Collectives::Open>::iterator Collectives::open(const Join& what,
   return std::prev(open_.end());
 }
 
-std::optional<Collectives::Started> Collectives::end_grace(Tag tag, base::Time now,
-                                                           Outages& outages) {
+Collectives::Progress Collectives::end_grace(Tag tag, base::Time now, Outages& outages) {
+  if (server_) return check_uploads(tag, now);
   const auto found = std::ranges::find_if(
       open_, [&](const Open& one) { return one.what.tag == tag && one.what.quorum > 0; });
   if (found == open_.end()) return {};
-  return start(found, now, outages);
+  return {.started = start(found, now, outages)};
 }
 
 Collectives::Progress Collectives::upload(NodeId node, const Open& average, base::Time now,
@@ -102,6 +103,7 @@ Collectives::Progress Collectives::check_uploads(Tag tag, base::Time now) {
   Started started = contributions(*found);
   started.cost.bytes_sent = sizes_.of(what.variables, what.parts);
   started.cost.reply = reply_size(what, std::ssize(started.versions));
+  started.cost.relay = Relay::kServer;
   server_->reply_with(*started.cost.reply);
   started.end = now;
   started.abandoned = std::move(abandoned);
@@ -129,6 +131,9 @@ Collectives::Started Collectives::start(std::vector<Open>::iterator found, base:
   if (outages.any() && what.quorum == 0 && !what.is_free)
     for (const NodeId node : started.nodes) begin = std::max(begin, outages.back(node, now));
   started.cost = cost_of(*found);
+  if (const auto stall = tcp_.send(started.cost.stream, started.nodes, what.tag.step,
+                                   {begin, begin + started.cost.duration}))
+    started.cost.add(*stall);
   const base::Duration duration = started.cost.duration;
   CONSIM_ASSERT(duration.count() >= 0 && duration <= base::kMaxModeledDuration, duration.count());
   started.end = begin + duration;
@@ -174,14 +179,7 @@ CollectiveCost Collectives::average_cost(const Cluster& some, const Join& what,
                : all_reduce_cost(some, some.all_reduce, size);
   CollectiveCost cost = all_gather_cost(some, some.all_reduce, gathered_size(what, senders));
   if (summed.size() == 0) return cost;
-  const CollectiveCost sum = all_reduce_cost(some, some.all_reduce, sizes_.of(summed, what.parts));
-  std::vector<base::Bytes> both;
-  for (NodeId node = 0; node < some.nodes; ++node)
-    both.push_back({cost.bytes_of(node).count + sum.bytes_of(node).count});
-  cost.by_node = std::move(both);
-  cost.duration = std::min(cost.duration + sum.duration, base::kMaxModeledDuration);
-  std::ranges::copy(sum.breakdown.delays, std::back_inserter(cost.breakdown.delays));
-  std::ranges::copy(sum.breakdown.traffic, std::back_inserter(cost.breakdown.traffic));
+  cost.append(all_reduce_cost(some, some.all_reduce, sizes_.of(summed, what.parts)), some.nodes);
   return cost;
 }
 

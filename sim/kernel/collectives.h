@@ -9,6 +9,7 @@
 // so collectives of disjoint groups run concurrently. One without a named group occupies the whole
 // cluster, and one with a quorum doesn't wait for offline nodes. The cost is that of an otherwise
 // idle network (sim/cluster/network_cost.h), even if concurrent groups share links of a fabric.
+// Over TCP, it includes the slow start of the connection that limits it (sim/cluster/tcp.h).
 //
 // Variables that can't be summed in their compressed form (MessageSizes::gathered) take an
 // all-gather of the contributions, after the all-reduce of any others. A server instead replies
@@ -33,8 +34,8 @@
 #include <vector>
 
 #include "sim/cluster/cluster.h"
-#include "sim/cluster/server_transfers.h"
 #include "sim/kernel/algorithm.h"
+#include "sim/kernel/network_model.h"
 
 namespace consim::sim {
 
@@ -53,33 +54,30 @@ class Collectives {
     CollectiveCost cost = {};
     base::Time end = {};
     std::vector<VersionId> abandoned = {};     ///< contributions whose upload came too late
-    std::vector<ServerTransfer> uploads = {};  ///< by node, with server()
+    std::vector<ServerTransfer> uploads = {};  ///< by node, with ServerTransfers
   };
   struct Progress {
     std::optional<Started> started = {};
     std::optional<base::Time> grace_end = {};  ///< when to call end_grace, if the quorum is now met
   };
 
-  /// Keeps a reference to the cluster.
-  Collectives(const Cluster& cluster, MessageSizes sizes)
+  /// Keeps references to the cluster and the network.
+  Collectives(const Cluster& cluster, MessageSizes sizes, NetworkModel& network)
       : cluster_(cluster),
         members_(cluster.nodes, cluster.stays),
         sizes_(std::move(sizes)),
-        free_at_(static_cast<std::size_t>(cluster.nodes), base::kStart) {
+        free_at_(static_cast<std::size_t>(cluster.nodes), base::kStart),
+        server_(network.server()),
+        tcp_(network.tcp()) {
     sizes_.plain = cluster.message_size;
-    if (ServerTransfers::is_needed(cluster)) server_.emplace(cluster);
   }
 
   Progress join(const Contribution& from, const Join& what, base::Time now, Outages& outages);
-  /// Starts the average with this tag, unless it has started because all nodes joined in time.
-  std::optional<Started> end_grace(Tag tag, base::Time now, Outages& outages);
-  /// Returns null unless clients with their own speeds average through a server.
-  ServerTransfers* server() { return server_ ? &*server_ : nullptr; }
-  /// Starts the server's average with this tag if its uploads have arrived.
-  Progress check_uploads(Tag tag, base::Time now);
+  /// Starts the average with this tag, unless it has started because all nodes joined in time, or
+  /// a server still waits for its uploads.
+  Progress end_grace(Tag tag, base::Time now, Outages& outages);
 
-  /// With server(), Progress::grace_end is when to call check_uploads. Returns the delays that lead
-  /// up to the latest one.
+  /// Returns the delays of a server's uploads that lead up to the latest Progress::grace_end.
   std::span<const Delay> delays() const { return delays_; }
 
   template <class Archive>
@@ -120,6 +118,7 @@ class Collectives {
   std::vector<Open>::iterator open(const Join& what, std::span<const NodeId> group);
   Started start(std::vector<Open>::iterator found, base::Time now, Outages& outages);
   Progress upload(NodeId node, const Open& average, base::Time now, Outages& outages);
+  Progress check_uploads(Tag tag, base::Time now);
   Started contributions(const Open& collective) const;
   base::Time free_at(std::span<const NodeId> group) const;
   CollectiveCost cost_of(const Open& collective);
@@ -137,7 +136,8 @@ class Collectives {
   /// Cached costs of collectives among all members.
   std::map<std::tuple<AllReduce, bool, base::Bytes, base::Bytes, std::int64_t>, CollectiveCost>
       costs_;
-  std::optional<ServerTransfers> server_;
+  ServerTransfers* server_;
+  TcpConnections& tcp_;
   base::Time next_check_ =
       base::kStart;  ///< of the open average, if check_uploads has asked for one
 };

@@ -69,7 +69,7 @@ class Connections {
     limits_.clear();
     for (const auto& [key, limit] : entries) {
       base::require_loaded(limit.time >= base::kStart && limit.time <= base::kEndOfTime &&
-                               limit.cause <= Cause::kWaiting,
+                               limit.cause <= Cause::kLast,
                            "invalid limit of a message");
       limits_[key] = limit;
     }

@@ -42,11 +42,10 @@ void CriticalPath::make_room(const Event& event) {
   }
 }
 
-void CriticalPath::schedules(const Event& event, std::span<const Delay> delays) {
+void CriticalPath::schedules(const Event& event, std::span<const Delay> delays, Role role) {
   Id parent = here();
   for (const Delay& delay : delays)
-    parent =
-        extend(parent, delay, delay.cause == Cause::kOutage ? Role::kDelay : Role::kCollective);
+    parent = extend(parent, delay, delay.cause == Cause::kOutage ? Role::kDelay : role);
   put(event, parent);
 }
 
@@ -58,13 +57,17 @@ void CriticalPath::sends_with_care(const Event& message, const Sending& before) 
   parent = extend(parent, {Cause::kTransfer, message.source, message.source, before.on_host});
   parent = extend(parent, {Cause::kLatency, 0, 0, before.start});
   parent = extend(parent, on_route(message, Cause::kLatency, before.overhead));
+  parent = extend(parent, on_route(message, Cause::kSlowStart, before.stall));
+  const base::Duration between_clients = has_client_links(cluster_)
+                                             ? base::transfer_time(message.size(), before.rate)
+                                             : base::Duration{};
   const std::int64_t failed =
       loss.probability > 0 ? failures(loss, cluster_.seed, place_of(message)) : 0;
   if (failed > 0) {
     const auto [latency, transfer, rest] =
         links_.split({message.source, message.target, message.size()}, base::kMaxModeledDuration);
     const base::Duration copy = has_client_links(cluster_)
-                                    ? before.latency + before.transfer
+                                    ? before.latency + between_clients
                                     : latency.duration + transfer.duration - cluster_.link.overhead;
     const base::Duration lost =
         times(failed, loss.timeout) + (sent > 1 ? times(sent - 1, copy) : base::Duration{});
@@ -73,7 +76,7 @@ void CriticalPath::sends_with_care(const Event& message, const Sending& before) 
   if (has_client_links(cluster_)) {
     const NodeId from = message.source;
     parent = extend(parent, {Cause::kLatency, from, from, before.latency});
-    parent = extend(parent, {Cause::kTransfer, from, from, before.transfer});
+    parent = extend(parent, {Cause::kTransfer, from, from, between_clients});
   }
   put(message, parent);
 }
@@ -236,7 +239,7 @@ void CriticalPath::check_loaded() const {
   const auto is_id = [&](Id id) { return id >= 0 && id < std::ssize(tree_); };
   const auto is_node = [&](NodeId node) { return node >= 0 && node < cluster_.nodes; };
   const auto is_valid = [&](const Activity& one) {
-    return is_node(one.from) && is_node(one.to) && one.cause <= Cause::kWaiting &&
+    return is_node(one.from) && is_node(one.to) && one.cause <= Cause::kLast &&
            one.role <= Role::kCollective && one.end >= base::kStart &&
            one.end <= base::kEndOfTime && one.size.count >> kSizeBits == 0;
   };

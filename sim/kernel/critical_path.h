@@ -48,8 +48,10 @@ class CriticalPath {
     base::Duration start = {};    ///< the overheads of earlier messages, and a library's start time
     base::Duration overhead = {};  ///< the message's own, unless it was paid during another wait
     base::Duration download = {};  ///< of an average from the server (server_transfers.h)
-    /// Times of one copy between two clients' links, which `Links` can't derive from the nodes.
-    base::Duration latency = {}, transfer = {};
+    base::Duration stall = {};     ///< for TCP's slow start
+    /// The way between two clients' links, which `Links` can't derive from the nodes.
+    base::Duration latency = {};
+    base::Bandwidth rate = {};
   };
   struct Result {
     std::vector<Delay> delays, collective_delays;  ///< merged (merge_delays)
@@ -85,10 +87,11 @@ class CriticalPath {
   void schedules(const Event& event, base::Duration offline = {}) {
     put(event, offline.count() == 0 ? here() : after_outage(event.source, offline));
   }
-  /// Overload for an event that follows these delays of a collective.
-  void schedules(const Event& event, std::span<const Delay> delays);
+  /// Overload for an event that follows these delays.
+  void schedules(const Event& event, std::span<const Delay> delays, Role role = Role::kCollective);
   void sends(const Event& message, const Sending& before) {
-    const base::Duration wait = before.offline + before.on_host + before.start + before.overhead;
+    const base::Duration wait =
+        before.offline + before.on_host + before.start + before.overhead + before.stall;
     if (is_plain_ && wait.count() == 0) [[likely]]
       return put(message, here());
     sends_with_care(message, before);

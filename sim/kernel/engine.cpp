@@ -4,8 +4,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "sim/cluster/client_speeds.h"
-#include "sim/cluster/network_cost.h"
 #include "sim/kernel/critical_path.h"
 #include "sim/learning/swarm.h"
 
@@ -41,15 +39,13 @@ Engine::Engine(const Cluster& cluster, Parts parts)
       sizes_(std::move(parts.sizes)),
       steps_(parts.algorithm.steps().end),
       asynchronous_(parts.algorithm.asynchronous()),
-      has_client_links_(has_client_links(cluster)),
       may_be_delayed_(Dispatch::is_needed(cluster) || cluster.loss.probability > 0 ||
                       !std::holds_alternative<NoOutages>(cluster.outages)),
-      library_{sends_with_nccl(cluster) ? cluster.nodes : 0,
-               cluster.all_reduce == AllReduce::kGloo && !cluster.fabric.is_store},
-      network_(cluster.link.wire(), cluster.nodes),
+      network_(NetworkModel::of(cluster)),
+      library_(cluster, network_->tcp()),
       outages_(cluster.outages, cluster.nodes, cluster.seed),
       nodes_(static_cast<std::size_t>(cluster.nodes)),
-      collectives_(cluster, sizes_),
+      collectives_(cluster, sizes_, *network_),
       rendezvous_(cluster.nodes),
       buckets_(cluster.gossip_bucket().count > 0 ? nodes_.size() : 0),
       outbox_(parts.swarm ? Outbox::For::kLearning : Outbox::For::kTimingOnly, this) {
@@ -57,8 +53,6 @@ Engine::Engine(const Cluster& cluster, Parts parts)
   sizes_.plain = cluster.message_size;
   CONSIM_ASSERT(is_modelled(cluster.link.latency), cluster.link.latency.count());
   CONSIM_ASSERT(is_modelled(cluster.link.overhead), cluster.link.overhead.count());
-  if (cluster.link.sharing == Sharing::kFlows) flows_.emplace(cluster);
-  if (Dispatch::is_needed(cluster)) dispatch_ = std::make_unique<Dispatch>(cluster);
 }
 
 void Engine::start() {
@@ -80,11 +74,11 @@ void Engine::begin_step(NodeId node, std::uint32_t step) {
 Engine::Outcome Engine::run() {
   pause_ = time_exhausted_ || unreachable() || is_over();
   if (!pause_) report_ended();
-  while (!queue_.empty() || (flows_ && flows_->any())) {
+  while (!queue_.empty() || network_->has_undelivered()) {
     if (pause_) return stopped();
     if (std::exchange(pause_requested_, false)) return Outcome::kPaused;
     if (stop_ != nullptr && stop_->load(std::memory_order_relaxed)) return Outcome::kPaused;
-    if (flows_ && flows_->any() && !reaches(flows_->next(queue_, now_))) return stopped();
+    if (network_->has_undelivered() && !reaches(network_->next(queue_, now_))) return stopped();
     const Event event = queue_.pop();
     if (nodes_.size() > kNodesInCache)
       for (const Event& next : queue_.coming()) prefetch(next);
@@ -95,7 +89,7 @@ Engine::Outcome Engine::run() {
 }
 
 Engine::Outcome Engine::run_one() {
-  if (flows_ && flows_->any()) reaches(flows_->next(queue_, now_));
+  if (network_->has_undelivered()) reaches(network_->next(queue_, now_));
   if (time_exhausted_) return Outcome::kTimeExhausted;
   if (queue_.empty()) return Outcome::kFinished;
   handle(queue_.pop());
@@ -109,8 +103,10 @@ Engine::Outcome Engine::stopped() const {
 }
 
 void Engine::prefetch(const Event& event) const {
-  if (event.event_class != EventClass::kMessageReceived) network_.prefetch(event.target);
+  if (event.event_class != EventClass::kMessageReceived) network_->prefetch(event.target);
   if (event.event_class == EventClass::kPacketArrived) return;
+  if (const TcpConnections& tcp = network_->tcp(); tcp.any())
+    tcp.prefetch(event.source), tcp.prefetch(event.target);
   const bool is_message = event.event_class == EventClass::kMessageReceived;
   rendezvous_.prefetch(event.target, !is_message);
   if (is_message) rendezvous_.prefetch(event.source, false);
@@ -136,8 +132,8 @@ void Engine::handle(const Event& event) {
   if (event.event_class == EventClass::kGraceOver) return end_grace(event);
   now_ = event.time;
   if (path_ != nullptr && event.event_class != EventClass::kPacketArrived) path_->handles(event);
-  if (connections_.any() && event.event_class == EventClass::kMessageReceived)
-    if (const auto limit = connections_.delays(event))
+  if (event.event_class == EventClass::kMessageReceived)
+    if (const auto limit = library_.delays(event))
       return postpone(event, limit->time, limit->cause);
   if (outages_.any() && !reaches_offline_node(event))
     if (const base::Time back = outages_.back(event.target, now_); back > now_)
@@ -271,7 +267,7 @@ void Engine::restore_kinds() {
     restore(event);
     queue_.push(event);
   }
-  if (flows_) flows_->change_all(restore);
+  network_->change_undelivered(restore);
 }
 
 // In a run that began before format 16, no message has waited for its receiver, so nothing says
@@ -287,12 +283,9 @@ void Engine::check_loaded() const {
   base::require_loaded(buckets_.size() == (cluster_.gossip_bucket().count > 0 ? nodes_.size() : 0),
                        "invalid buckets");
   const auto is_node = [&](NodeId id) { return id >= 0 && id < cluster_.nodes; };
-  const bool has_packets = cluster_.link.sharing != Sharing::kNone;
   for (const Event& event : queue_.sorted()) {
     base::require_loaded(is_node(event.target) && is_node(event.source),
                          "an event refers to an unknown node");
-    base::require_loaded(has_packets || event.event_class != EventClass::kPacketArrived,
-                         "invalid event class");
     base::require_loaded(!buckets_.empty() || event.event_class != EventClass::kBucketReady,
                          "invalid event class");
   }
@@ -325,18 +318,17 @@ std::int64_t Engine::steps_behind(NodeId node) const {
 
 void Engine::compute(NodeId id, Compute intent) {
   if (intent.is_skipped) return wake(id, {}, intent.step);
-  if (collectives_.server() != nullptr) [[unlikely]]
-    compute_after_download(id, intent.step);
+  if (const ServerTransfer* download = network_->download(id, intent.step)) [[unlikely]]
+    compute_after(*download, id, intent.step);
   else
     occupy(id, intent.step, compute_time(cluster_, id, intent.step));
   if (swarm_ && at(id).computing) swarm_->compute(id, intent.step);
 }
 
 // The download is a part of the step, so a quorum that discards the step ends it too.
-void Engine::compute_after_download(NodeId id, std::uint32_t step) {
-  const ServerTransfer& download = collectives_.server()->download(id, step);
+void Engine::compute_after(const ServerTransfer& download, NodeId id, std::uint32_t step) {
   const base::Duration work = compute_time(cluster_, id, step);
-  if (!download.exists() || download.end() <= now_) return occupy(id, step, work);
+  if (download.end() <= now_) return occupy(id, step, work);
   const base::Time begin = download.end();
   if (!reaches(begin)) return;
   const base::Time end = outages_.any() ? outages_.end_of(id, begin, work) : begin + work;
@@ -388,10 +380,7 @@ void Engine::proceed(NodeId id, Tag tag, const Collectives::Progress& progress) 
 }
 
 void Engine::end_grace(const Event& event) {
-  const Collectives::Progress progress =
-      collectives_.server() != nullptr
-          ? collectives_.check_uploads(event.tag, event.time)
-          : Collectives::Progress{collectives_.end_grace(event.tag, event.time, outages_)};
+  const Collectives::Progress progress = collectives_.end_grace(event.tag, event.time, outages_);
   const bool acts = progress.started || progress.grace_end;
   if (path_ != nullptr) acts ? path_->handles(event) : path_->drops(event);
   if (!acts) return;
@@ -426,12 +415,8 @@ void Engine::begin(const Collectives::Started& collective) {
   Booking traffic{end};
   traffic.shares.reserve(nodes.size());
   for (std::size_t place = 0; place < nodes.size(); ++place) {
-    const base::Bytes bytes = cost.bytes_of(static_cast<NodeId>(place));
-    const base::Bytes received = cost.reply.value_or(base::Bytes{cost.readers * bytes.count});
-    const bool is_stored = cluster_.fabric.is_store;
-    if (is_stored || (cluster_.server_bandwidth && what.operand == Operand::kAverage))
-      traffic.replies += cost.with_copies(received).count;
-    const base::Bytes sent = is_stored ? bytes : cost.with_copies(bytes);
+    const auto [sent, received, relayed] = cost.traffic_of(static_cast<NodeId>(place));
+    traffic.replies += relayed.count;
     traffic.shares.push_back({nodes[place], sent.count, received.count});
     take_part({.time = end,
                .target = nodes[place],

@@ -2,8 +2,7 @@
 // the resulting intents. Nothing else advances simulated time.
 //
 //   loop: e = queue.pop();  now = e.time
-//         PacketArrived  -> the receiver's port is occupied and MessageReceived is pushed, or the
-//                           message starts to flow through the fabric
+//         PacketArrived  -> the network model carries the message, until MessageReceived
 //         anything else  -> algorithm.on(e.target, e, outbox)
 //         each intent    -> simulated time is charged (cluster, network), future events are pushed,
 //                           and tensor operations are issued to the Swarm, which runs them later;
@@ -15,8 +14,8 @@
 // without a version (sim/cluster/nodes/disturbances.h).
 //
 // A synchronous message waits for its receiver (rendezvous.h), and may be sent in buckets
-// (buckets.h). Every message then pays its sender's work (dispatch.h), the network, and NCCL's
-// costs if that is the cluster's library (sim/cluster/nccl_sends.h).
+// (buckets.h). Every message then pays its sender's work (dispatch.h), its library
+// (library_costs.h), and the network (network_model.h).
 //
 // Bytes count as sent once they have left, so the traffic never includes what waits in a sender's
 // queue. A message that has its sender's port to itself counts with its last byte. Any other counts
@@ -64,20 +63,17 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <tuple>
 #include <vector>
 
 #include "base/hash.h"
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/group_cost.h"
-#include "sim/cluster/nccl_sends.h"
 #include "sim/kernel/algorithm.h"
 #include "sim/kernel/buckets.h"
 #include "sim/kernel/collectives.h"
-#include "sim/kernel/connections.h"
-#include "sim/kernel/dispatch.h"
 #include "sim/kernel/event_queue.h"
-#include "sim/kernel/message_flows.h"
+#include "sim/kernel/library_costs.h"
+#include "sim/kernel/network_model.h"
 #include "sim/kernel/node_account.h"
 #include "sim/kernel/rendezvous.h"
 #include "sim/kernel/send_queues.h"
@@ -143,16 +139,23 @@ class Engine final : private Driver {
   void occupy(NodeId node, std::uint32_t step, base::Duration work);
   /// Gives an idle node ComputeDone after `delay`, or when it is next online.
   void wake(NodeId node, base::Duration delay, std::uint32_t step = 0);
-  /// Starts a message whose receiver is ready, with the caller's `library` unless the cluster names
-  /// one. It counts as started `lead` ago, which must not exceed its latency.
-  void transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, SendLibrary library = {},
-                base::Duration lead = {});
+  struct Matched {
+    SendLibrary library = {};  ///< the caller's, which applies unless the cluster names one
+    base::Duration lead = {};  ///< how long ago it counts as started; at most its latency
+    base::Time notice = {};    ///< when the receiver has said that it is ready
+    std::uint32_t timer = 0;
+  };
+  /// Starts a message whose receiver is ready. Returns true if its sender is done before it
+  /// arrives, because TCP's buffer takes its end. The sender then gets ComputeDone{timer}.
+  bool transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, const Matched& how);
   /// Returns the latency of the route between two nodes.
   base::Duration latency(NodeId from, NodeId to);
   /// Runs a collective once it is `earliest` and all nodes are online, and returns its end. Each
   /// node has its own tag.
   base::Time run_collective(std::span<const NodeId> nodes, std::span<const Tag> tags,
                             const GroupCost& cost, base::Time earliest);
+  bool sends_with_gloo(SendLibrary callers) const { return library_.instead_of(callers).is_gloo; }
+  TcpConnections& tcp() { return network_->tcp(); }
   /// Whether another event is due at the current time.
   bool has_event_now() { return !queue_.empty() && queue_.next().time == now_; }
 
@@ -174,18 +177,17 @@ class Engine final : private Driver {
   template <class Archive>
   void persist(Archive& archive) {
     archive.in_place(nodes_);
-    archive(queue_, network_, now_, events_, messages_, bytes_sent_, event_hash_, open_steps_,
-            first_open_step_, collectives_, decided_, time_exhausted_);
+    archive(queue_, network_->ports(), now_, events_, messages_, bytes_sent_, event_hash_,
+            open_steps_, first_open_step_, collectives_, decided_, time_exhausted_);
     collectives_.persist_occupancy(archive);
     archive.since(8, last_end_);
     bool has_kinds = !Archive::kLoading;
     archive.since(10, has_kinds);
     archive.since(12, send_queues_);
-    if (flows_) archive(*flows_);
-    if (dispatch_)
-      archive.since(cluster_.link.host_bandwidth || cluster_.fabric.is_store ? 0 : 16, *dispatch_);
+    archive(*network_);
     bool lacks_turns = Archive::kLoading;
-    archive.since(16, lacks_turns, rendezvous_, connections_, buckets_);
+    archive.since(16, lacks_turns, rendezvous_, library_, buckets_);
+    library_.persist_notices(archive);
     if constexpr (Archive::kLoading) {  // before format 17, messages counted when they were issued
       counted_before_.clear();
       for (const NodeAccount& node : nodes_) counted_before_.push_back(node.sequence);
@@ -249,7 +251,7 @@ class Engine final : private Driver {
   void join(NodeId node, const Join& intent);
   void proceed(NodeId node, Tag tag, const Collectives::Progress& progress);
   void end_grace(const Event& event);
-  void compute_after_download(NodeId node, std::uint32_t step);
+  void compute_after(const ServerTransfer& download, NodeId node, std::uint32_t step);
   void end_uploads(const Collectives::Started& average);
   void begin(const Collectives::Started& collective);
   void report_collective(std::span<const NodeId> nodes, base::Interval time,
@@ -285,9 +287,6 @@ class Engine final : private Driver {
   bool is_lost(const Event& message) const;
   std::int64_t copies_of(const Event& message) const;
   base::Bytes size_of(NodeId node, const Send& intent) const;
-  base::Duration latency_of(const Event& message);
-  base::Bandwidth rate_of(const Event& message);
-  SendCost library_cost(const Event& message, SendLibrary library);
   std::optional<base::Time> turn_of(const Event& message);
   base::Duration download_left(const Event& message, base::Time time);
   void prepare(Event& message, bool repeats);
@@ -301,13 +300,10 @@ class Engine final : private Driver {
   void send_bucket(NodeId node);
   void bucket_ready(const Event& event);
   base::Bytes finish_buckets(NodeId node, Tag tag);
-  void limit(const Event& message, base::Time ready, const SendCost& cost);
-  void depart(Event message, SendLibrary library, base::Duration lead = {});
-  void enter_network(Event& message, base::Time begin, std::int64_t copies);
-  base::Time carry_between_clients(const Event& message, base::Time begin);
+  LibraryCosts::Start depart(Event message, SendLibrary library, base::Duration lead = {});
+  void enter_network(Event& message, const NetworkModel::Entry& entry);
   void packet_arrived(Event message);
   void message_received(const Event& message);
-  bool leaves_alone(const Event& message) const;
   base::Bytes uncounted_size(const Event& message) const;
   void count_sent(NodeId node, base::Bytes size);
   void count_arrival(const Event& message);
@@ -328,24 +324,18 @@ class Engine final : private Driver {
   ActivityObserver* activities_;
   CriticalPath* path_;
   MessageSizes sizes_;
-  std::uint32_t steps_;    ///< total number of logical steps
-  bool asynchronous_;      ///< cached Algorithm::asynchronous()
-  bool has_client_links_;  ///< see sim/cluster/client_speeds.h
-  bool may_be_delayed_;    ///< whether a message can enter the network later than it starts
-  SendLibrary library_;    ///< of the algorithm's messages
-  /// The size, ranks and cost of NCCL's last send. Without a fabric, nothing else decides the cost.
-  std::tuple<base::Bytes, int, SendCost> last_send_ = {};
+  std::uint32_t steps_;  ///< total number of logical steps
+  bool asynchronous_;    ///< cached Algorithm::asynchronous()
+  bool may_be_delayed_;  ///< whether a message can enter the network later than it starts
 
   EventQueue queue_;
-  Network network_;
+  std::unique_ptr<NetworkModel> network_;
+  LibraryCosts library_;
   Outages outages_;
-  std::optional<MessageFlows> flows_;   ///< with Sharing::kFlows
-  std::unique_ptr<Dispatch> dispatch_;  ///< null unless it is needed
   std::vector<NodeAccount> nodes_;
   Collectives collectives_;
   SendQueues send_queues_;
   Rendezvous rendezvous_;
-  Connections connections_;
   std::vector<Buckets> buckets_;  ///< by node; empty without Cluster::bucket
   /// For each step from first_open_step_ on, the number of nodes that have ended it. In an
   /// asynchronous run, the number of local steps completed in the first open logical step.

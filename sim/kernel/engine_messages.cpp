@@ -2,13 +2,13 @@
 //
 //   send -> prepare -> (waits for its receiver) -> depart -> message_received -> deliver
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <cstring>
 #include <functional>
 #include <utility>
 
 #include "base/check.h"
-#include "sim/cluster/client_speeds.h"
 #include "sim/kernel/critical_path.h"
 #include "sim/kernel/engine.h"
 #include "sim/learning/swarm.h"
@@ -46,16 +46,6 @@ std::uint64_t checked(base::Bytes size) {
   return static_cast<std::uint64_t>(size.count);
 }
 
-// A model for a newly sampled client comes from a client of the previous step.
-std::uint32_t step_of_sender(const Event& message) {
-  return message.tag.step - (message.kind == EventKind::kClientModel ? 1 : 0);
-}
-
-ClientLink between_clients(const Cluster& cluster, const Event& message) {
-  return between(cluster, link_of(cluster, message.source, step_of_sender(message)),
-                 link_of(cluster, message.target, message.tag.step));
-}
-
 }  // namespace
 
 inline bool Engine::is_lost(const Event& message) const {
@@ -76,61 +66,35 @@ base::Bytes Engine::size_of(NodeId id, const Send& intent) const {
   return {size};
 }
 
-inline base::Duration Engine::latency_of(const Event& message) {
-  if (has_client_links_) return between_clients(cluster_, message).latency;
-  return flows_ ? flows_->latency(message) : cluster_.link.latency;
-}
-
-// Returns the rate of the message on an otherwise idle network.
-base::Bandwidth Engine::rate_of(const Event& message) {
-  if (has_client_links_) {
-    const ClientLink link = between_clients(cluster_, message);
-    return std::min(link.upload, link.download);
-  }
-  return flows_ ? flows_->bandwidth(message) : cluster_.link.bandwidth;
-}
-
-inline SendCost Engine::library_cost(const Event& message, SendLibrary library) {
-  // gloo's sender waits for the receiver's notification.
-  if (library.nccl_ranks == 0)
-    return {library.is_gloo && message.is_matched ? latency_of(message) : base::Duration{}};
-  const auto& [size, ranks, cost] = last_send_;
-  if (flows_ || size != message.size() || ranks != library.nccl_ranks)
-    last_send_ = {message.size(), library.nccl_ranks,
-                  nccl_send_cost(cluster_, flows_ ? &flows_->route(message) : nullptr,
-                                 message.size(), library.nccl_ranks)};
-  return cost;
-}
-
 // Returns when an expiring message leaves its sender's queue, or nothing if it is dropped.
 std::optional<base::Time> Engine::turn_of(const Event& message) {
   const NodeId sender = message.source;
   const base::Duration work = compute_time(cluster_, sender, message.tag.step);
   const base::Time end = outages_.any() ? outages_.end_of(sender, now_, work) : now_ + work;
-  const base::Bandwidth rate = std::min(rate_of(message), library_cost(message, library_).rate);
+  const base::Bandwidth rate = library_.cost(message, network_->path(message), library_.own()).rate;
   base::Duration busy = times(copies_of(message), base::transfer_time(message.size(), rate));
-  if (dispatch_) busy = std::max(busy, dispatch_->work({sender, message.target, message.size()}));
+  if (Dispatch* dispatch = network_->dispatch())
+    busy = std::max(busy, dispatch->work({sender, message.target, message.size()}));
   return send_queues_.admit(sender, {online(sender), std::min(end, base::kEndOfTime)}, busy);
 }
 
 // Returns how long the message's sender still downloads a server's average after `time`.
-base::Duration Engine::download_left(const Event& message, base::Time time) {
-  ServerTransfers* server = collectives_.server();
-  if (server == nullptr) return {};
-  const ServerTransfer& model = server->download(message.source, step_of_sender(message));
-  return model.exists() ? std::clamp(model.end(), time, base::kEndOfTime) - time : base::Duration{};
+inline base::Duration Engine::download_left(const Event& message, base::Time time) {
+  const ServerTransfer* model = network_->download(message.source, step_of_sender(message));
+  return model ? std::clamp(model->end(), time, base::kEndOfTime) - time : base::Duration{};
 }
 
 // Sets message.time to when its sender has prepared it, which doesn't wait for the receiver. A
 // store sends the downloads, so a node pays only for the upload.
 inline void Engine::prepare(Event& message, bool repeats) {
-  if (!dispatch_) [[likely]]
+  Dispatch* dispatch = network_->dispatch();
+  if (dispatch == nullptr) [[likely]]
     return;
   const NodeId from = message.source;
   base::Time begin = std::max(message.time, online(from));
   begin += download_left(message, begin);
-  message.time = dispatch_->ready({from, message.target, message.size()}, begin, repeats);
-  if (cluster_.fabric.is_store && !repeats)
+  message.time = dispatch->ready({from, message.target, message.size()}, begin, repeats);
+  if (network_->stores_messages() && !repeats)
     book({.end = message.time, .shares = {{from, message.size().count}}, .is_upload = true});
 }
 
@@ -153,11 +117,6 @@ void Engine::count_bookings() {
   }
 }
 
-// Whether the message leaves its sender's port without regard to the receiver's (network.h).
-inline bool Engine::leaves_alone(const Event& message) const {
-  return !message.is_matched && cluster_.link.sharing == Sharing::kNic && !has_client_links_;
-}
-
 inline base::Bytes Engine::uncounted_size(const Event& message) const {
   if (!counted_before_.empty() &&
       message.sequence < counted_before_[static_cast<std::size_t>(message.source)]) [[unlikely]]
@@ -178,7 +137,7 @@ void Engine::count_departures() {
 
 inline void Engine::count_arrival(const Event& message) {
   const base::Bytes size = uncounted_size(message);
-  if (cluster_.fabric.is_store) [[unlikely]] {
+  if (network_->stores_messages()) [[unlikely]] {
     count_bookings();
     bytes_sent_ += size.count;
   } else {
@@ -189,17 +148,32 @@ inline void Engine::count_arrival(const Event& message) {
 }
 
 base::Duration Engine::latency(NodeId from, NodeId to) {
-  return latency_of({.time = now_, .target = to, .source = from});
+  return network_->path({.time = now_, .target = to, .source = from}).latency;
 }
 
-void Engine::transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, SendLibrary library,
-                      base::Duration lead) {
-  if (time_exhausted_) return;
+bool Engine::transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, const Matched& how) {
+  if (time_exhausted_) return false;
   Event message{.time = now_, .target = to, .source = from, .tag = tag};
   set_fields(message, {.size = checked(size), .is_matched = true});
   prepare(message, false);
-  const bool is_callers = library.nccl_ranks > 0 || cluster_.all_reduce == AllReduce::kBackend;
-  depart(message, is_callers ? library : library_, lead);
+  library_.posts_receive(to, how.notice);
+  const SendLibrary library = library_.instead_of(how.library);
+  const auto [start, stall] = depart(message, library, how.lead);
+  const auto unbuffered = library_.time_to_buffer(message, network_->path(message), library);
+  if (!unbuffered || time_exhausted_) return false;
+  const bool names_hop = network_->path(message).route != nullptr;
+  const NodeId one = names_hop ? from : 0, other = names_hop ? to : 0;
+  const std::array<Delay, 3> delays = {
+      {{Cause::kLatency, one, other, std::max(message.time - how.lead + start, now_) - now_},
+       {Cause::kSlowStart, one, other, unbuffered->count() > 0 ? stall : base::Duration{}},
+       {Cause::kTransfer, one, other, *unbuffered}}};
+  base::Time done = now_;
+  for (const Delay& delay : delays) done += delay.duration;
+  if (!reaches(done)) return false;
+  const Event timer = own_event(from, done, {how.timer, 0}, EventClass::kWakeUp);
+  if (path_ != nullptr) path_->schedules(timer, delays, CriticalPath::Role::kDelay);
+  queue_.push(timer);
+  return true;
 }
 
 void Engine::send_locally(NodeId id, const Send& intent) {
@@ -236,20 +210,21 @@ void Engine::send(NodeId id, const Send& intent) {
   if (waits)
     offer(message, Rendezvous::Turn::kLast);
   else
-    depart(message, library_);
+    depart(message, library_.own());
 }
 
 inline void Engine::offer(const Event& message, std::uint32_t bucket) {
-  if (!cluster_.fabric.is_store) rendezvous_.await(message.source);  // it is done with an upload
+  if (!network_->stores_messages()) rendezvous_.await(message.source);  // it is done with an upload
   if (rendezvous_.has_posted(message.target, {message.tag, bucket}))
-    depart(message, library_);
+    depart(message, library_.own());
   else
     rendezvous_.hold(message, bucket);
 }
 
 void Engine::post(NodeId node, Rendezvous::Turn turn) {
+  if (!rendezvous_.has_posted(node, turn)) library_.posts_receive(node, now_);
   rendezvous_.post(node, turn, [&](const Event& message) {
-    if (!time_exhausted_) depart(message, library_);
+    if (!time_exhausted_) depart(message, library_.own());
   });
 }
 
@@ -299,124 +274,80 @@ base::Bytes Engine::finish_buckets(NodeId node, Tag tag) {
   return {buckets.sent * buckets.each.count};
 }
 
-// Returns when the last byte arrives. The two clients of a hand-over have their links to
-// themselves, while the nodes' ports may still serve other clients.
-base::Time Engine::carry_between_clients(const Event& message, base::Time begin) {
-  const auto [latency, download, upload] = between_clients(cluster_, message);
-  const std::int64_t copies = copies_of(message);
-  const Network::Passage way{latency, times(copies, base::transfer_time(message.size(), upload)),
-                             times(copies, base::transfer_time(message.size(), download))};
-  if (cluster_.link.sharing == Sharing::kNone || message.kind == EventKind::kClientModel)
-    return begin + latency + std::max(way.sending, way.receiving);
-  return network_.carry({message.source, message.target}, begin, way);
-}
-
 // Sets the time and the class of the message's next event. That is the arrival of its last byte if
 // it is known already, and otherwise of its first byte. Lost copies are sent first.
-inline void Engine::enter_network(Event& message, base::Time begin, std::int64_t copies) {
-  const Loss& loss = cluster_.loss;
-  const base::Duration timeouts =
-      loss.probability > 0 ? failures(loss, cluster_.seed, place_of(message)) * loss.timeout
-                           : base::Duration{};
-  const Sharing sharing = cluster_.link.sharing;
-  // Ports are booked in the order of time, so if any message can be delayed, all take an event.
-  // NCCL's start time is the same for all messages of an algorithm, so it keeps their order.
-  const bool starts_alike = message.is_awaited && library_.nccl_ranks > 0 && !flows_;
-  const base::Duration start =
-      starts_alike ? std::get<SendCost>(last_send_).start : base::Duration{};
-  const bool is_prompt = begin == now_ + start && !may_be_delayed_;
-  const bool is_known =
-      sharing == Sharing::kNone || (sharing == Sharing::kNic && message.is_matched && is_prompt);
-  if (has_client_links_) [[unlikely]] {
-    message.time = begin + (copies > 1 ? times(copies - 1, latency_of(message)) : base::Duration{});
-    message.time = is_known ? carry_between_clients(message, message.time)
-                            : message.time + latency_of(message);
-  } else if (sharing == Sharing::kNone)
-    message.time = network_.deliver_directly(begin, message.size(), copies);
-  else if (is_known)
-    message.time = network_.carry({message.source, message.target}, begin, message.size());
-  else if (flows_ || message.is_matched)
-    message.time = begin + times(copies, latency_of(message));
-  else
-    message.time = network_.depart(message.source, begin, message.size(), copies);
-  message.time += timeouts;
-  set_class(message, is_known ? EventClass::kMessageReceived : EventClass::kPacketArrived);
-}
-
-// Adds the limits of the message's connection, if it has any.
-inline void Engine::limit(const Event& message, base::Time ready, const SendCost& cost) {
-  const bool is_bucket =
-      message.is_awaited && !buckets_.empty() && buckets_of(message.source).belong_to(message.tag);
-  const base::Bandwidth rate = rate_of(message);
-  if (!is_bucket && cost.rate >= rate) return;
-  connections_.add(message, {ready, cost.start + latency_of(message), std::min(rate, cost.rate),
-                             is_bucket, cost.rate < rate ? Cause::kTransfer : Cause::kQueueing});
+inline void Engine::enter_network(Event& message, const NetworkModel::Entry& entry) {
+  const auto [time, is_last_byte] = network_->enter(message, entry);
+  message.time = time;
+  if (const Loss& loss = cluster_.loss; loss.probability > 0)
+    message.time += failures(loss, cluster_.seed, place_of(message)) * loss.timeout;
+  set_class(message, is_last_byte ? EventClass::kMessageReceived : EventClass::kPacketArrived);
 }
 
 // Starts the message, at message.time at the earliest.
-void Engine::depart(Event message, SendLibrary library, base::Duration lead) {
+LibraryCosts::Start Engine::depart(Event message, SendLibrary library, base::Duration lead) {
   const NodeId from = message.source, to = message.target;
   NodeAccount& sender = at(from);
   message.sequence = sender.sequence;
   // The sender can be offline at the start of the run, or when its receiver arrives.
   const base::Time back = online(from);
-  CriticalPath::Sending sending{.offline = back - now_, .download = download_left(message, back)};
-  base::Time ready = std::max(back + sending.download, message.time);
-  if (has_client_links_) [[unlikely]] {
-    sending.latency = latency_of(message);
-    sending.transfer = base::transfer_time(message.size(), rate_of(message));
-  }
-  if (dispatch_) [[unlikely]] {
-    const base::Duration wait = ready - back - sending.download;
-    sending.on_host = dispatch_->per_byte({from, to, message.size()}, wait);
-    sending.overhead = std::min(wait - sending.on_host, cluster_.link.overhead);
-    sending.start = wait - sending.on_host - sending.overhead;
-  }
-  ready -= lead;
-  if (library.nccl_ranks > 0 || library.is_gloo || !buckets_.empty()) {
-    const SendCost cost = library_cost(message, library);
-    limit(message, ready, cost);
-    ready += cost.start;
-    sending.start += cost.start;
-  }
-  enter_network(message, ready, copies_of(message));
-  if (!reaches(message.time)) return;
+  const base::Duration download = download_left(message, back);
+  const base::Time ready = std::max(back + download, message.time);
+  const bool is_bucket =
+      message.is_awaited && !buckets_.empty() && buckets_of(from).belong_to(message.tag);
+  const NetworkModel::Path way = network_->path(message);
+  const auto [start, stall] = library_.send(message, way, {ready - lead, library, is_bucket});
+  // NCCL's start time is the same for all messages of an algorithm, so it keeps their order.
+  const bool starts_alike = start.count() == 0 || (message.is_awaited && library.nccl_ranks > 0);
+  enter_network(message, {ready - lead + start + stall, copies_of(message),
+                          starts_alike && ready - lead + stall == now_ && !may_be_delayed_});
+  if (!reaches(message.time)) return {};
   ++sender.sequence;
   sender.begin_traffic(now_);
   at(to).begin_traffic(now_);
   if (message.kind == EventKind::kBucket) rendezvous_.await(to);
   ++messages_;
   if (activities_ != nullptr) activities_->sends(message, now_ - lead);
-  if (path_ != nullptr) path_->sends(message, sending);
   queue_.push(message);
+  if (path_ == nullptr) return {start, stall};
+  CriticalPath::Sending before{.offline = back - now_,
+                               .start = start,
+                               .download = download,
+                               .stall = stall,
+                               .latency = way.latency,
+                               .rate = way.rate};
+  if (Dispatch* dispatch = network_->dispatch()) [[unlikely]] {
+    const base::Duration wait = ready - back - download;
+    before.on_host = dispatch->per_byte({from, to, message.size()}, wait);
+    before.overhead = std::min(wait - before.on_host, cluster_.link.overhead);
+    before.start += wait - before.on_host - before.overhead;
+  }
+  path_->sends(message, before);
+  return {start, stall};
 }
 
 void Engine::packet_arrived(Event message) {
-  if (flows_) return flows_->begin(message);
-  if (leaves_alone(message)) {  // so the sender's previous message has left
+  if (network_->leaves_alone(message)) {  // so the sender's previous message has left
     if (leaving_.empty()) leaving_.resize(nodes_.size());
     Leaving& slot = leaving_[static_cast<std::size_t>(message.source)];
     count_sent(message.source, slot.size);
-    slot = {now_ - cluster_.link.latency + network_.transmission(message.size()),
-            uncounted_size(message)};
+    slot = {network_->departure_of(message), uncounted_size(message)};
   }
-  message.time = has_client_links_ ? carry_between_clients(message, now_ - latency_of(message))
-                 : message.is_matched
-                     ? network_.carry({message.source, message.target}, now_ - latency_of(message),
-                                      message.size(), copies_of(message))
-                     : network_.arrive(message.target, now_, message.size());
-  if (!reaches(message.time)) return;
+  const std::optional<base::Time> end = network_->carry(message);
+  if (!end || !reaches(*end)) return;
+  message.time = *end;
   set_class(message, EventClass::kMessageReceived);
   queue_.push(message);
 }
 
 void Engine::message_received(const Event& message) {
   if (activities_ != nullptr) activities_->receives(message);
+  library_.has_arrived(message);
   NodeAccount& receiver = at(message.target);
   receiver.end_traffic(now_);
   if (!is_lost(message)) receiver.bytes_received += message.size().count;
   at(message.source).end_traffic(now_);
-  if (!leaves_alone(message)) count_arrival(message);
+  if (!network_->leaves_alone(message)) count_arrival(message);
   if (!message.is_awaited) return deliver(message);
   if (message.kind == EventKind::kBucket) {
     complete(message.target);
@@ -424,7 +355,7 @@ void Engine::message_received(const Event& message) {
     deliver_deferred(message.target);  // it isn't the last one after all
     rendezvous_.awaits(message.target) ? rendezvous_.defer(message) : deliver(message);
   }
-  if (!cluster_.fabric.is_store) complete(message.source);
+  if (!network_->stores_messages()) complete(message.source);
 }
 
 inline void Engine::deliver(const Event& message) {

@@ -4,10 +4,6 @@
 
 namespace consim::sim {
 
-base::Bandwidth MessageFlows::bandwidth(const Event& message) {
-  return rate_of(cluster_.fabric, flows_.route(hosts_of(message)));
-}
-
 void MessageFlows::begin(const Event& message) {
   std::vector<Connection>& connections = connections_from(message);
   const auto busy = std::ranges::find(connections, message.target, &Connection::to);

@@ -19,6 +19,7 @@
 
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/fabrics/flows.h"
+#include "sim/cluster/nccl_sends.h"
 #include "sim/kernel/event_queue.h"
 
 namespace consim::sim {
@@ -28,14 +29,12 @@ class MessageFlows {
   /// Keeps a reference to `cluster`, which must have a fabric.
   explicit MessageFlows(const Cluster& cluster)
       : cluster_(cluster),
-        flows_(cluster.fabric),
+        flows_(fabric_of_sends(cluster)),
         connections_(static_cast<std::size_t>(cluster.nodes)) {}
 
   /// Returns the message's route, which is valid until the next call.
   const Route& route(const Event& message) { return flows_.route(hosts_of(message)); }
   base::Duration latency(const Event& message) { return route(message).latency; }
-  /// Returns the rate of the message on an otherwise idle fabric; infinite within a host.
-  base::Bandwidth bandwidth(const Event& message);
   void begin(const Event& message);
   bool any() const { return flows_.any(); }
   /// Returns the time of the next event, or at least kEndOfTime if that is beyond the clock's

@@ -11,6 +11,8 @@ namespace {
 constexpr std::size_t kCachedCosts = 1024;
 // The step of a timer for a receive from any source is this number plus the channel.
 constexpr std::uint32_t kFirstTimer = 1u << 31;
+// That of a send which ends in its buffer is this number plus the request.
+constexpr std::uint32_t kFirstSendTimer = 3u << 30;
 
 }  // namespace
 
@@ -20,9 +22,9 @@ Replay::Replay(const Cluster& cluster, ActivityObserver* activities, CriticalPat
       engine_(cluster,
               {.algorithm = *this, .observer = *this, .activities = activities, .path = path}),
       looks_ahead_(std::holds_alternative<NoOutages>(cluster.outages)),
-      programs_(static_cast<std::size_t>(cluster.nodes)) {
+      programs_(static_cast<std::size_t>(cluster.nodes)),
+      links_(cluster) {
   CONSIM_ASSERT(!cluster.loss.is_final());
-  if (cluster.link.sharing == Sharing::kFlows) links_.emplace(cluster);
   for (NodeId node = 0; node < cluster.nodes; ++node) engine_.wake(node, {});
 }
 
@@ -108,14 +110,17 @@ bool Replay::execute(NodeId node, const Sleep& call) {
 // Without a fabric, all latencies are equal, so messages arrive in the order of their sends.
 bool Replay::execute(NodeId node, const PostSend& call) {
   const base::Time now = engine_.now();
-  const base::Time arrival = links_ ? now + engine_.latency(node, call.to) : now;
+  const base::Time arrival =
+      cluster_.link.sharing == Sharing::kFlows ? now + engine_.latency(node, call.to) : now;
   mailboxes_[{call.to, call.channel}].sends.push_back({node, at(node).step, call, now, arrival});
   match(node, call.to, call.channel);
   return true;
 }
 
 bool Replay::execute(NodeId node, const PostReceive& call) {
-  mailboxes_[{node, call.channel}].receives.push_back({call, engine_.now()});
+  const auto own = sending_.find({node, call.from});
+  mailboxes_[{node, call.channel}].receives.push_back(
+      {call, engine_.now(), own == sending_.end() ? std::nullopt : std::optional(own->second)});
   match(node, node, call.channel);
   return true;
 }
@@ -140,23 +145,46 @@ void Replay::match(NodeId caller, NodeId receiver, int channel) {
     if (is_any)
       answers_.push_back(
           {Answer::To::kAnySource, receiver, engine_.now(), found->from, receive->request});
-    receives_[{found->from, found->send.request}] = receive->request;
-    found->last = caller;
-    // gloo's sender doesn't wait for a notification that it already has.
-    if (receive->posted + engine_.latency(receiver, found->from) <= found->posted)
-      found->send.library.is_gloo = false;
-    found->posted = std::max(found->posted, receive->posted);
-    found->posted < engine_.now() ? start(*found) : matched_.push_back(*found);
+    take(*found, *receive, caller);
     sends.erase(found);
     receive = receives.erase(receive);
   }
   if (sends.empty() && receives.empty()) mailboxes_.erase({receiver, channel});
 }
 
+void Replay::take(Message message, const Receive& receive, NodeId caller) {
+  const NodeId from = message.from, to = message.send.to;
+  receives_[{from, message.send.request}] = receive.request;
+  message.last = caller;
+  message.notice = receive.posted;
+  message.posted = std::max(message.posted, receive.posted);
+  if (engine_.sends_with_gloo(message.send.library)) {
+    sending_[{from, to}] = message.send.request;
+    if (receive.behind && receives_.contains({to, *receive.behind}))
+      return void(unnoticed_.emplace(std::pair(to, *receive.behind), message));
+  }
+  message.posted < engine_.now() ? start(message) : matched_.push_back(message);
+}
+
 void Replay::start(const Message& message) {
-  const auto& [from, step, send, posted, arrival, last] = message;
+  const auto& [from, step, send, posted, arrival, last, notice] = message;
   const base::Duration lead = std::min(engine_.now() - posted, engine_.latency(from, send.to));
-  engine_.transfer(from, send.to, {step, send.request}, send.size, send.library, lead);
+  if (engine_.transfer(from, send.to, {step, send.request}, send.size,
+                       {send.library, lead, notice, kFirstSendTimer + send.request}))
+    buffered_.emplace(from, send.request);
+}
+
+void Replay::has_arrived(NodeId receiver, NodeId sender, Request request) {
+  complete(receiver, receives_.extract({sender, request}).mapped());
+  if (buffered_.erase({sender, request}) == 0) complete(sender, request);
+  if (const auto own = sending_.find({sender, receiver});
+      own != sending_.end() && own->second == request)
+    sending_.erase(own);
+  while (auto next = unnoticed_.extract({sender, request})) {
+    next.mapped().posted = engine_.now();
+    next.mapped().notice = base::kStart;  // it has arrived too
+    start(next.mapped());
+  }
 }
 
 // As in gossip algorithms, a node sends in order of the receivers' index offsets, so that
@@ -178,7 +206,9 @@ bool Replay::execute(NodeId node, const PostCollective& call) {
   group.last = node;
   if (group.posted.size() < group.members.size()) return true;
   full_groups_.insert(static_cast<std::size_t>(call.group));
-  if (!links_) start_collectives();  // otherwise together with all others of this instant
+  // Collectives that may share links start together with all others of this instant.
+  const bool has_all_ports = cluster_.link.sharing == Sharing::kNic && groups_.size() == 1;
+  if (has_all_ports || cluster_.link.sharing == Sharing::kNone) start_collectives();
   return true;
 }
 
@@ -196,8 +226,7 @@ void Replay::start_collectives() {
     for (const std::size_t i : full_groups_)
       if (can_start(groups_[i])) round.push_back(take_next(groups_[i]));
     if (round.empty()) return;
-    for (const Starting& one : round)
-      if (links_) links_->reserve(one.cost.loads, one.time);
+    for (const Starting& one : round) links_.reserve(one.cost.loads, one.time);
     for (Starting& one : round) run(one);
     std::erase_if(full_groups_, [&](std::size_t i) {
       return groups_[i].posted.size() < groups_[i].members.size();
@@ -212,14 +241,14 @@ const Replay::Cost& Replay::cost_of(Group& group, const GroupCall& call) {
   if (!is_new) return cost;
   const Cluster members = subcluster(cluster_, group.members);
   cost = {group_cost(members, call)};
-  if (links_) cost.loads = links_->loads(members, cost);
+  cost.loads = links_.loads(members, cost);
   return cost;
 }
 
 Replay::Starting Replay::take_next(Group& group) {
   GroupCall call;
   std::vector<Tag> tags;
-  base::Time start = group.free_at;
+  base::Time start = base::kStart;
   for (const NodeId member : group.members) {
     auto& posted = group.posted.at(member);
     auto& [step, ready, own] = posted.front();
@@ -237,20 +266,31 @@ Replay::Starting Replay::take_next(Group& group) {
     posted.pop_front();
     if (posted.empty()) group.posted.erase(member);
   }
-  return {&group, std::move(tags), start, cost_of(group, call)};
+  const Cost& cost = cost_of(group, call);
+  CollectiveQueue& queue = cost.kind == AllReduce::kGloo ? group.gloo : group.serial;
+  if (call.operation == GroupOperation::kBarrier) start = std::max(start, queue.end());
+  start = std::max(start, (&queue == &group.gloo ? group.serial : group.gloo).end());
+  return {&group, &queue, std::move(tags), queue.start(start), cost};
 }
 
 void Replay::run(Starting& collective) {
-  auto& [owner, tags, start, left] = collective;
+  auto& [owner, queue, tags, start, left] = collective;
   Group& group = *owner;
-  if (links_) left.duration = std::max(left.duration, links_->free_at(left.loads) - start);
+  if (const auto stall =
+          engine_.tcp().send(left.stream, group.members, 0, {start, start + left.duration})) {
+    left.duration += stall->duration;
+    left.stream.busy += stall->duration;
+    left.breakdown.delays.push_back(*stall);
+  }
+  left.duration = std::max(left.duration, links_.free_at(left.loads) - start);
+  left.duration = queue->add(start, left.duration, left.stream.busy) - start;
   group.busy[left.kind] += left.duration;
   const base::Duration past =
       std::min(std::max(engine_.now() - start, base::Duration{}), left.duration);
   left.duration -= past;
   act_for(group.last);
   const base::Time end = engine_.run_collective(group.members, tags, left, start);
-  group.free_at = past.count() > 0 && left.duration.count() == 0 ? start + past : end;
+  if (left.duration.count() > 0 || past.count() == 0) queue->lasts_until(end);  // after an outage
   for (std::size_t i = 0; i < tags.size(); ++i) {
     at(group.members[i]).unstarted.erase(tags[i].round);
     at(group.members[i]).completions[tags[i].round] = {end};
@@ -313,12 +353,12 @@ void Replay::complete(NodeId node, Request request) {
 
 void Replay::on(NodeId node, const Payload& event, Outbox&) {
   if (const auto* message = std::get_if<MessageReceived>(&event)) {
-    complete(node, receives_.extract({message->from, message->tag.round}).mapped());
-    complete(message->from, message->tag.round);
+    has_arrived(node, message->from, message->tag.round);
   } else if (const auto* collective = std::get_if<CollectiveDone>(&event)) {
     complete(node, collective->tag.round);
   } else if (const std::uint32_t step = std::get<ComputeDone>(event).step; step >= kFirstTimer) {
     if (path_ != nullptr) path_->skips_timer();
+    if (step >= kFirstSendTimer) return complete(node, step - kFirstSendTimer);
     match(node, node, static_cast<int>(step - kFirstTimer));
   } else {
     if (path_ != nullptr) path_->keep_for(node);

@@ -13,12 +13,18 @@
 //
 // Communication is nonblocking. A node posts a request under a new number, and may wait for it
 // once. A message starts when both its send and its receive are posted, and completes both when it
-// has arrived. As in MPI, it matches the earliest receive on its channel that accepts the sender.
-// On a fabric, a receive from any source takes the message whose first byte would arrive first,
-// counting from the send. That is decided at this arrival, which doesn't delay the message.
+// has arrived; over TCP, gloo's send is complete once it is in the socket's buffer. As in MPI, it
+// matches the earliest receive on its channel that accepts the sender. On a fabric, a receive from
+// any source takes the message whose first byte would arrive first, counting from the send. That is
+// decided at this arrival, which doesn't delay the message.
 //
-// A collective starts when all members have posted it and the group's previous one has ended.
-// On a fabric, the collectives of different groups share its links (link_schedule.h).
+// gloo sends a message only after the receiver's notice. If the receiver has a message to the same
+// peer under way when it posts the receive, the notice arrives only with that message. So if both
+// ranks send before they receive, the two directions take turns; the rank that posts second counts
+// as late, however little, since real ranks soon drift apart and then stay so.
+//
+// A collective starts when all members have posted it and its group's queue has room. Concurrent
+// collectives share the links, also those of different groups (link_schedule.h).
 //
 // A GPU's host runs ahead of its device, and may have enqueued a collective on another stream while
 // earlier work was still running. Such a collective counts as posted `lead` earlier. It still can't
@@ -154,9 +160,11 @@ class Replay final : private Algorithm, private Observer {
     PostSend send;
     base::Time posted, arrival;  ///< the latter is when a receive from any source may take it
     NodeId last = 0;             ///< the node whose call has matched it
+    base::Time notice = {};      ///< when its receive was posted
   };
   struct Receive : PostReceive {
     base::Time posted;
+    std::optional<Request> behind;  ///< the receiver's last message to the sender, if under way
   };
   /// The unmatched requests of one receiver and channel, in the order of posting.
   struct Mailbox {
@@ -175,6 +183,7 @@ class Replay final : private Algorithm, private Observer {
   struct Group;
   struct Starting {
     Group* group = nullptr;
+    CollectiveQueue* queue = nullptr;
     std::vector<Tag> tags = {};
     base::Time time = {};
     Cost cost = {};
@@ -183,7 +192,8 @@ class Replay final : private Algorithm, private Observer {
     std::vector<NodeId> members;
     std::map<NodeId, std::deque<Posted>> posted = {};
     std::map<GroupCall, Cost> costs = {};  ///< a cache
-    base::Time free_at = base::kStart;
+    CollectiveQueue gloo = CollectiveQueue(AllReduce::kGloo);
+    CollectiveQueue serial = CollectiveQueue();  ///< of other backends
     std::map<AllReduce, base::Duration> busy = {};
     NodeId last = 0;  ///< the member that has posted last
   };
@@ -201,7 +211,9 @@ class Replay final : private Algorithm, private Observer {
   bool execute(NodeId node, const Exit& call);
   void act_for(NodeId node);
   void match(NodeId caller, NodeId receiver, int channel);
+  void take(Message message, const Receive& receive, NodeId caller);
   void start(const Message& message);
+  void has_arrived(NodeId receiver, NodeId sender, Request request);
   void start_messages();
   const Cost& cost_of(Group& group, const GroupCall& call);
   bool can_start(const Group& group);
@@ -231,8 +243,12 @@ class Replay final : private Algorithm, private Observer {
   std::map<std::pair<NodeId, int>, Mailbox> mailboxes_;
   std::vector<Message> matched_;                            ///< about to start
   std::map<std::pair<NodeId, Request>, Request> receives_;  ///< by the sender and its request
+  std::map<std::pair<NodeId, NodeId>, Request> sending_;  ///< the last matched send of a connection
+  /// The messages whose notices follow another one, by its sender and its request.
+  std::multimap<std::pair<NodeId, Request>, Message> unnoticed_;
+  std::set<std::pair<NodeId, Request>> buffered_;  ///< sends under way that a timer completes
   std::vector<Group> groups_;
-  std::optional<LinkSchedule> links_;  ///< with a fabric
+  LinkSchedule links_;
   std::set<std::size_t> full_groups_;  ///< whose members have all posted their next collective
   std::vector<Answer> answers_;
 };

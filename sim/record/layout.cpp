@@ -303,6 +303,8 @@ void write_cluster(Hdf5Id file, const results::ClusterRecord& cluster) {
   };
   write("node", "step_ns", cluster.step_ns);
   write("variable", "variable_bytes", cluster.variable_bytes);
+  write("tensor", "tensor_bytes", cluster.tensor_bytes);
+  if (cluster.buffer_bytes > 0) group.write_single("buffer_bytes", cluster.buffer_bytes);
   write("client", "client_batches", cluster.client_batches);
   write("region", "region_name", cluster.regions);
   write("vertex", "vertex_name", cluster.vertices);

@@ -117,6 +117,8 @@ struct ClusterRecord {
   std::int64_t average_ns = -1;           ///< of one exact average of the models; −1: unknown
   std::vector<std::int64_t> client_batches = {};  ///< per epoch and client, with local epochs
   std::vector<std::string> vertices = {};         ///< their names in the fabric's graph file
+  std::vector<std::int64_t> tensor_bytes = {};    ///< of the parameters, if they make the message
+  std::int64_t buffer_bytes = 0;                  ///< of the buffers, likewise
   bool operator==(const ClusterRecord&) const = default;
 };
 

@@ -231,6 +231,9 @@ void read_cluster(Inspection& inspection, ClusterRecord& cluster) {
   if (!exists(inspection.file(), "cluster")) return;
   read_list(inspection, "step_ns", cluster.step_ns, "cluster");
   read_list(inspection, "variable_bytes", cluster.variable_bytes, "cluster");
+  read_list(inspection, "tensor_bytes", cluster.tensor_bytes, "cluster");
+  with_dataset(inspection, fixed_dataset("cluster", "buffer_bytes"),
+               [&](const DatasetReader& reader) { cluster.buffer_bytes = reader.integer(); });
   read_list(inspection, "client_batches", cluster.client_batches, "cluster");
   read_list(inspection, "region_name", cluster.regions, "cluster");
   read_list(inspection, "vertex_name", cluster.vertices, "cluster");

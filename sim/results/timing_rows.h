@@ -19,7 +19,7 @@ inline constexpr std::int64_t kNoLink = -1;
 
 /// The values of PathRow::cause, in the order of sim::Cause.
 inline constexpr std::array kCauses = {"compute", "latency", "transfer", "queueing",
-                                       "loss",    "outage",  "waiting"};
+                                       "loss",    "outage",  "waiting",  "slow_start"};
 
 /// A row of /links. Without a fabric, the links are the ports of the nodes.
 struct LinkRow {
@@ -55,7 +55,7 @@ struct PathRow {
 template <>
 inline constexpr auto kColumns<PathRow> = std::to_array<Column<PathRow>>({
     {"part", "1", "number of the part, from the longest", &PathRow::part},
-    {"cause", "1", "compute, latency, transfer, queueing, loss, outage or waiting",
+    {"cause", "1", "compute, latency, transfer, queueing, loss, outage, waiting or slow_start",
      &PathRow::cause},
     {"node", "1",
      "node that computes or is offline, or the sender of the hop that contributes most; -1: none",
@@ -78,7 +78,8 @@ template <>
 inline constexpr auto kColumns<TimelineRow> = std::to_array<Column<TimelineRow>>({
     {"start_ns", "ns", "simulated time at which the activity began", &TimelineRow::start_ns},
     {"end_ns", "ns", "simulated time at which it ended", &TimelineRow::end_ns},
-    {"kind", "1", "compute, message, collective, loss, outage or waiting", &TimelineRow::kind},
+    {"kind", "1", "compute, message, collective, loss, outage, waiting or slow_start",
+     &TimelineRow::kind},
     {"node", "1", "the active node, or the sender; -1 for a collective", &TimelineRow::node},
     {"to", "1", "receiver of a message; -1 for other activities", &TimelineRow::to},
     {"critical", "1", "1 if it is on the critical path of the whole run, else 0",

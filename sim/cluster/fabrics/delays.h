@@ -21,7 +21,9 @@ enum class Cause : std::uint8_t {
   kQueueing,  ///< the rest of a message's time: other messages use its ports or links
   kLoss,      ///< timeouts and retransmissions
   kOutage,
-  kWaiting  ///< a grace period, or a program that sleeps
+  kWaiting,    ///< a grace period, or a program that sleeps
+  kSlowStart,  ///< TCP's congestion window is too small for the path (tcp.h)
+  kLast = kSlowStart
 };
 
 /// Time that is spent on node `from`, or on the way from there to `to`.

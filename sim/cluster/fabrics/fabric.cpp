@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "sim/cluster/fabrics/network.h"
 
 namespace consim::sim {
 
@@ -162,10 +163,8 @@ Route Routes::across_regions(HostPair hosts) const {
 void Routes::apply_port_limits(Route& route) const {
   route.crosses_port = true;
   route.latency += fabric_.latency;
-  route.limit = fabric_.limit.bytes_per_second;
-  if (fabric_.window.count > 0 && route.latency.count() > 0)
-    route.limit = std::min(route.limit, static_cast<double>(fabric_.window.count) /
-                                            (2 * base::seconds(route.latency)));
+  route.limit =
+      std::min(fabric_.limit, window_rate(fabric_.window, route.latency)).bytes_per_second;
 }
 
 }  // namespace consim::sim

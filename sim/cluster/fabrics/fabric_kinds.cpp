@@ -302,6 +302,16 @@ base::Bandwidth max_own_bandwidth(const FabricConfig& config) {
   return most;
 }
 
+void scale_own_bandwidths(FabricConfig& config, double factor) {
+  if (auto* file = std::get_if<FabricFile>(&config))
+    for (Cable& cable : file->cables)
+      for (base::Bandwidth* rate : {&cable.bandwidth, &cable.back})
+        rate->bytes_per_second *= factor;
+  if (auto* regions = std::get_if<RegionFabric>(&config))
+    for (std::optional<double>& rate : regions->bytes_per_second)
+      if (rate) *rate *= factor;
+}
+
 Fabric make_fabric(const FabricConfig& config, int hosts, const HostLink& link) {
   CONSIM_ASSERT(hosts >= 1, hosts);
   Fabric fabric;

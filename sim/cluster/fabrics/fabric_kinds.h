@@ -117,6 +117,8 @@ int hosts_together(const FabricConfig& config);
 /// Returns the maximum bandwidth in the fabric's own matrix or file. Regions without hosts don't
 /// count. Returns 0 if it has none, or if a file leaves some links to the HostLink.
 base::Bandwidth max_own_bandwidth(const FabricConfig& config);
+/// Multiplies the bandwidths in the fabric's own matrix or file.
+void scale_own_bandwidths(FabricConfig& config, double factor);
 
 /// Builds a fabric. Requires hosts >= 1. For a direct fabric, `hosts` must equal the number of
 /// nodes in its graph; for a file, it must not exceed the number of vertices.

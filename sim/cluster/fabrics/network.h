@@ -31,6 +31,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <limits>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -44,6 +45,12 @@ namespace consim::sim {
 
 enum class Sharing : std::uint8_t { kNone, kNic, kFlows };
 
+/// Returns the rate at which a window of unacknowledged bytes allows sending; 0 is no limit.
+inline base::Bandwidth window_rate(base::Bytes window, base::Duration latency) {
+  if (window.count == 0 || latency.count() == 0) return {std::numeric_limits<double>::infinity()};
+  return {static_cast<double>(window.count) / (2 * base::seconds(latency))};
+}
+
 struct LinkModel {
   base::Duration latency{};
   base::Bandwidth bandwidth{1e9};
@@ -51,7 +58,10 @@ struct LinkModel {
   Sharing sharing = Sharing::kNone;
   /// Rate at which a sender serializes and copies its messages, one at a time, before they leave.
   std::optional<base::Bandwidth> host_bandwidth = {};
+  base::Bytes window = {};  ///< as Fabric::window; a message that it slows down frees the ports
 
+  /// Returns the rate of a single message.
+  base::Bandwidth rate() const { return std::min(bandwidth, window_rate(window, latency)); }
   /// Returns the link without the sender's work.
   LinkModel wire() const { return {latency, bandwidth, {}, sharing}; }
   base::Duration host_time(base::Bytes size) const {

@@ -237,6 +237,26 @@ Fields<NcclTransport> NcclTransport::keys() {
   return fields;
 }
 
+Fields<TcpConfig> TcpConfig::keys() {
+  Fields<TcpConfig> fields;
+  fields
+      .add(&TcpConfig::enabled, or_auto(flag()),
+           {.name = "enabled",
+            .doc = "whether the link carries TCP; `auto`: as its profile says, and true without "
+                   "one"})
+      .add(&TcpConfig::headers, or_auto(flag()),
+           {.name = "headers",
+            .doc = "whether the scenario's bandwidths are line rates, of which headers take 4.4 %; "
+                   "false for measured throughputs; `auto`: true unless a profile that `link` "
+                   "names gives the bandwidth"})
+      .add(&TcpConfig::slow_start_after_idle, flag(),
+           {.name = "slow_start_after_idle",
+            .doc = "whether an idle connection's congestion window shrinks, as it does by default "
+                   "in Linux; false for hosts with `net.ipv4.tcp_slow_start_after_idle = 0` or "
+                   "BBR"});
+  return fields;
+}
+
 Fields<LinkProfile> LinkProfile::keys() {
   Fields<LinkProfile> fields;
   fields
@@ -255,6 +275,7 @@ Fields<LinkProfile> LinkProfile::keys() {
       .add(&LinkProfile::transport,
            optional(table(NcclTransport::keys()), "a network such as InfiniBand"),
            {.name = "transport", .doc = "how NCCL moves data over the link"})
+      .add(&LinkProfile::tcp, flag(), {.name = "tcp", .doc = "whether the link carries TCP"})
       .add(&LinkProfile::sources, list_of(any_text()),
            {.name = "sources", .doc = "sources of the values", .required = true});
   return fields;

@@ -138,6 +138,14 @@ struct NcclTransport {
   static description::Fields<NcclTransport> keys();
 };
 
+/// Whether and how libraries pay for TCP (tcp.h). The link decides what is left open.
+struct TcpConfig {
+  std::optional<bool> enabled = {}, headers = {};
+  bool slow_start_after_idle = true;
+  bool operator==(const TcpConfig&) const = default;
+  static description::Fields<TcpConfig> keys();
+};
+
 /// A message of m bytes takes latency + m / bandwidth between two nodes.
 struct LinkProfile {
   std::string description;
@@ -147,6 +155,7 @@ struct LinkProfile {
   std::vector<std::string> sources;     ///< see Device::sources
   std::optional<NcclRates> nccl = {};
   std::optional<NcclTransport> transport = {};
+  bool tcp = false;
   bool operator==(const LinkProfile&) const = default;
   static description::Fields<LinkProfile> keys();
 };

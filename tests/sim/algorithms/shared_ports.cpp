@@ -13,6 +13,7 @@
 
 #include "sim/algorithms/gossip.h"
 #include "sim/algorithms/rules/centralized.h"
+#include "sim/cluster/ddp.h"
 #include "sim/cluster/fabrics/fabric_kinds.h"
 #include "sim/cluster/network_cost.h"
 #include "tests/sim/algorithms/order_text.h"

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/archive.h"
+#include "sim/cluster/ddp.h"
 #include "sim/cluster/fabrics/fabric_kinds.h"
 #include "sim/cluster/fabrics/network.h"
 #include "sim/cluster/network_cost.h"

@@ -140,8 +140,6 @@ class Rank:
         caller = Caller(self.number, next(self._requests), place(), 0 if group.is_for_threads else self.depth)
         self.tell(name, caller, *arguments)
         self.has_communicated = True
-        if name == "collective" and any(one.kind == name and one.group != group for one in self.pending.values()):
-            self.note('collectives of different groups overlap, and share bandwidth only with sharing = "flows"')
         work = Work(self, caller, name, group, outputs)
         if name != "send":
             self.pending[caller.request] = work

@@ -1,0 +1,68 @@
+#include "sim/cluster/tcp.h"
+
+#include <bit>
+#include <cmath>
+
+#include "sim/cluster/resends.h"
+
+namespace consim::sim {
+
+std::optional<Delay> TcpConnections::send(const Stream& stream, std::span<const base::NodeId> nodes,
+                                          std::int64_t step, base::Interval time) {
+  if (!any() || stream.from == stream.to) return {};
+  const bool has_server = stream.to == std::ssize(nodes);
+  const base::NodeId from = nodes.begin()[stream.from],
+                     to = has_server ? cluster_.nodes : nodes.begin()[stream.to];
+  base::Duration delay{};
+  const auto pass = [&](const Id& id, base::Time begin, base::Time until) {
+    delay += std::max(send(id, begin + delay, stream.burst) - stream.hidden, {});
+    end(id, std::min(until + delay, base::kEndOfTime));
+  };
+  const base::Time turn = has_server ? time.begin + (time.end - time.begin) / 2 : time.end;
+  pass(between(from, to, step), std::max(time.begin - stream.lead, base::kStart), turn);
+  if (has_server) pass(between(to, from, step), turn, time.end);
+  if (delay.count() == 0) return {};
+  const bool names_hop = cluster_.link.sharing == Sharing::kFlows;
+  return Delay{Cause::kSlowStart, names_hop ? stream.from : 0, names_hop ? stream.to : 0, delay};
+}
+
+// A connection whose window has fallen back is like a new one, so a full list drops those first.
+TcpConnections::Sorted::iterator TcpConnections::open(const Id& id, base::Time now,
+                                                      const Burst& burst) {
+  Sorted& all = connections_of(id);
+  const auto is_cold = [&](Connection one) {
+    cool(one, now - one.time, burst);
+    return one.in_flight == 0 && one.window == kInitialWindow;
+  };
+  if (all.size() >= 8 && std::has_single_bit(all.size()))
+    all.erase(std::remove_if(all.begin(), all.end(), is_cold), all.end());
+  return all.insert(find(all, id), {.clients = id.clients, .time = now});
+}
+
+void TcpConnections::cool(Connection& one, base::Duration idle, const Burst& burst) const {
+  if (cluster_.slow_start != SlowStart::kAfterIdle || idle.count() <= 0) return;
+  if (const char* v = getenv("SOFT")) {
+    double h = std::max(
+        0.0, base::seconds(idle) / base::seconds(burst.round_trip + kTimeoutMargin) - atof(v));
+    one.window = std::max(kInitialWindow, one.window * std::exp2(-h));
+    return;
+  }  // TMP
+  const auto timeouts = std::min<std::int64_t>(idle / (burst.round_trip + kTimeoutMargin), 1024);
+  one.window = std::max(kInitialWindow, std::ldexp(one.window, -static_cast<int>(timeouts)));
+}
+
+void TcpConnections::grow(Connection& one, const Id& id, base::Time head, const Burst& burst) {
+  const auto size = static_cast<double>(burst.size.count);
+  const double full = share(id, burst).bytes_per_second * base::seconds(burst.round_trip);
+  double trips = 0, sent = 0;
+  for (double window = one.window; window < full && sent + window < size; window *= 2) {
+    trips += 1 - window / full;
+    sent += window;
+  }
+  one.time = std::min(std::max(one.time, head) + scaled(burst.round_trip, trips), base::kEndOfTime);
+  const double grown = std::min({one.window + size * static_cast<double>(burst.count), 2 * size,
+                                 kCeiling * burst.bytes_per_round_trip()});
+  one.window = std::max(one.window, grown);
+}
+
+}  // namespace consim::sim
