@@ -46,7 +46,7 @@ def network(cluster: Cluster, hosts: int) -> dict[str, Any]:
     if cluster.slow_link:
         keys |= {"sharing": "flows", "port": list(down)}
     if up != down:
-        keys["upload"] = list(up)
+        keys["upload"] = list(up) if len(set(up)) > 1 else up[0]
     if not cluster.slow_start_after_idle:
         keys["tcp"] = {"slow_start_after_idle": False}
     return keys

@@ -89,6 +89,7 @@ def main() -> None:
         job.start()
     for job in jobs:
         job.join()
+    gc.unfreeze()
     sys.exit(any(job.exitcode for job in jobs))
 
 
