@@ -129,6 +129,9 @@ void note_ties(const results::ResultFile& file, Explanation& found) {
     found.notes.push_back(fmt::format(
         "a local epoch has {} to {} steps, so a node's compute time depends on its client's data",
         std::ranges::min(batches), std::ranges::max(batches)));
+  else if (file.cluster.batch_factors != results::BatchFactors{})
+    found.notes.emplace_back(
+        "batches differ in shape, so a node's compute time depends on its data");
   else if (shortest == longest)
     return found.notes.push_back(fmt::format(
         "node {} isn't a straggler: all nodes have the same nominal step time", first.node));

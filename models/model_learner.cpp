@@ -59,6 +59,18 @@ sim::ModelInputs inputs_of(const Dataset& data) {
   return inputs;
 }
 
+std::vector<std::int64_t> ModelLearner::batch(sim::BatchPlace place) const {
+  std::vector<std::int64_t> indices(static_cast<std::size_t>(batch_size()));
+  samples().batch(place, indices);
+  indices.resize(static_cast<std::size_t>(samples().samples_in(place)));
+  return indices;
+}
+
+bool ModelLearner::has_varying_shapes() const {
+  return data_ != nullptr && data_->train.has_text() &&
+         std::ranges::contains(std::get<Tokens>(data_->train.inputs), kPadding);
+}
+
 void ModelLearner::use_dataset(const Dataset& data, bool translates) {
   data_ = &data;
   inputs_ = inputs_of(data);

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <vector>
@@ -35,6 +36,20 @@ class ModelLearner : public sim::Learner {
   /// rows of equal length.
   base::BleuCounts compare_translations(std::int64_t part,
                                         std::span<const std::int64_t> tokens) const;
+
+  /// A training batch that has been read to find its compute time (run/assembly/batch_times.h).
+  struct ReadBatch {
+    std::int64_t shape;                   ///< a key that is equal for batches of equal shapes
+    std::function<sim::StepWork()> work;  ///< counts a gradient computation on the batch
+  };
+  /// Whether batches of the same size may differ in shape, as padded texts do.
+  virtual bool has_varying_shapes() const;
+  /// Invokes `reads`, and hides their side effects. Does nothing if it can't hide them.
+  virtual void rehearse(const std::function<void()>& reads) const { reads(); }
+  /// Requires a place with samples. The call and its result must stay within `rehearse`.
+  virtual ReadBatch read_batch(sim::BatchPlace place) const = 0;
+  /// Returns the indices of the samples of a mini-batch.
+  std::vector<std::int64_t> batch(sim::BatchPlace place) const;
 
   const sim::ParameterLayout& layout() const override { return initial_.layout; }
   int nodes() const override { return config_.nodes; }

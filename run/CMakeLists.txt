@@ -15,7 +15,7 @@ consim_add_module(run
     timing/gossip_time.h timing/retiming.h
     inputs/scenario_source.h inputs/shareable.h inputs/stored_run.h
     assembly/client_owners.h assembly/client_results.h assembly/client_rounds.h assembly/private_state.h
-    assembly/outer_layers.h assembly/overlap.h assembly/tied_names.h notes/range_note.h
+    assembly/batch_times.h assembly/outer_layers.h assembly/overlap.h assembly/tied_names.h notes/range_note.h
     resume/numerics_text.h
     notes/checked_range.h notes/idle_values.h notes/note_sink.h notes/run_notes.h notes/starvation.h
     early_end.h host_clock.h row_outputs.h stored_model.h
@@ -23,7 +23,7 @@ consim_add_module(run
     inputs/build_version.cpp inputs/input_files.cpp inputs/phase_summary.cpp inputs/reference_run.cpp
     inputs/scenario_source.cpp inputs/shareable.cpp inputs/stored_run.cpp
     assembly/assemble.cpp assembly/client_results.cpp assembly/client_rounds.cpp assembly/federated.cpp
-    assembly/client_owners.cpp assembly/outer_layers.cpp
+    assembly/batch_times.cpp assembly/client_owners.cpp assembly/outer_layers.cpp
     assembly/dry_run.cpp assembly/federated_notes.cpp assembly/limits.cpp assembly/machine.cpp
     assembly/membership.cpp assembly/memory_budget.cpp assembly/attack.cpp assembly/update_keys.cpp assembly/network.cpp assembly/overlap.cpp
     assembly/phases.cpp assembly/private_state.cpp assembly/tied_names.cpp

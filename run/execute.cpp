@@ -10,6 +10,7 @@
 #include "base/errors.h"
 #include "base/hash.h"
 #include "base/option_names.h"
+#include "run/assembly/batch_times.h"
 #include "run/assembly/client_results.h"
 #include "run/assembly/client_rounds.h"
 #include "run/early_end.h"
@@ -523,12 +524,12 @@ class Run::Session final {
 Run::Run(Scenario scenario, RunOptions options)
     : scenario_(options.resume ? as_resumed(scenario, {options.output}) : std::move(scenario)),
       options_(std::move(options)),
-      parts_(assemble(scenario_, options_.output, options_.device)) {}
+      parts_(with_batch_times(scenario_, assemble(scenario_, options_.output, options_.device))) {}
 
 Run::Run(Scenario scenario, RunOptions options, Task task)
     : scenario_(std::move(scenario)),
       options_(std::move(options)),
-      parts_(assemble(scenario_, options_.output, std::move(task))) {}
+      parts_(with_batch_times(scenario_, assemble(scenario_, options_.output, std::move(task)))) {}
 
 Run::~Run() = default;
 
@@ -546,6 +547,7 @@ RunSummary Run::execute(record::RowSink* watcher) {
   };
   const std::shared_ptr<NoteSink> notes = sink_of(options_);
   notes->add_all(first_notes(scenario_, parts_));
+  notes->add({parts_.machine.batch_note, base::NoteKind::kTimes, "batch times"});
   // Read a cleanly finished result without locking it, since its directory may be read-only.
   if (const auto file = ended(); file && is_tidy(file->summary))
     return summary_of(*file, scenario_, parts_.plan.steps);

@@ -195,6 +195,7 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
   for (const base::Duration time : parts.machine.cluster.step_time)
     header.cluster.step_ns.push_back(time.count());
   header.cluster.client_batches = parts.machine.client_batches;
+  header.cluster.batch_factors = parts.machine.batch_factors;
   header.rounds = rounds_record(parts);
   header.clients = has_client_table(scenario, parts) ? parts.clients : 0;
   if (!scenario.run.timing_only)

@@ -63,12 +63,13 @@ const BatchAssembler& TorchLearner::assembler(sim::Split split) const {
   return split == sim::Split::kTrain ? train_assembler_ : test_assembler_;
 }
 
-std::vector<sim::OperatorWork> TorchLearner::work_of(std::int64_t samples) const try {
+std::vector<sim::OperatorWork> TorchLearner::work_of(sim::BatchPlace place,
+                                                     std::int64_t samples) const try {
   std::vector<float> parameters = initial_.parameters, buffers = initial_.buffers;
   std::vector<float> gradient(parameters.size());
   const auto worker = make_torch_worker(*this, "cpu", samples);
   return count_work(
-      [&] { worker->loss_and_gradient({0, 0}, row(parameters), row(buffers), row(gradient)); },
+      [&] { worker->loss_and_gradient(place, row(parameters), row(buffers), row(gradient)); },
       {parameters, layout().blocks});
 } catch (const c10::Error& error) {
   if (error.msg().find("can't allocate memory") == std::string::npos) throw;
@@ -83,13 +84,12 @@ std::vector<sim::OperatorWork> TorchLearner::work_of(std::int64_t samples) const
 // Each operator's work is a + b · samples with integers a and b, so batches of 2 and 3 samples
 // determine it exactly. (Some batch norms reject a single sample.) This doesn't hold for text,
 // whose lengths vary, for custom models, or for micro-batches.
-sim::StepWork TorchLearner::work() const {
-  const std::int64_t samples = batch_size();
+sim::StepWork TorchLearner::step_work(sim::BatchPlace place, std::int64_t samples) const {
   const bool is_linear = !data_.shape().text && !config().micro_batch_size &&
                          !std::holds_alternative<TorchScript>(config().network);
-  if (!is_linear || samples <= 3) return {.operators = work_of(samples), .samples = samples};
-  sim::StepWork work{.operators = work_of(2), .samples = samples};
-  const std::vector<sim::OperatorWork> three = work_of(3);
+  if (!is_linear || samples <= 3) return {.operators = work_of(place, samples), .samples = samples};
+  sim::StepWork work{.operators = work_of(place, 2), .samples = samples};
+  const std::vector<sim::OperatorWork> three = work_of(place, 3);
   CONSIM_ASSERT(three.size() == work.operators.size());
   for (std::size_t i = 0; i < three.size(); ++i) {
     sim::OperatorWork& one = work.operators[i];
@@ -97,6 +97,14 @@ sim::StepWork TorchLearner::work() const {
     one.bytes += static_cast<double>(samples - 2) * (three[i].bytes - one.bytes);
   }
   return work;
+}
+
+sim::StepWork TorchLearner::work() const { return step_work({0, 0}, batch_size()); }
+
+TorchLearner::ReadBatch TorchLearner::read_batch(sim::BatchPlace place) const {
+  const std::int64_t size = samples().samples_in(place);
+  const std::int64_t length = data_.shape().text ? train_assembler_.texts(batch(place)).length : 0;
+  return {length * batch_size() + size, [this, place, size] { return step_work(place, size); }};
 }
 
 std::unique_ptr<sim::LearnerWorker> TorchLearner::make_worker() const {

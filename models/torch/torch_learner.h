@@ -28,6 +28,7 @@ class TorchLearner final : public ModelLearner {
 
   /// Counts the work of one step by running it for node 0 under LibTorch's profiling hooks.
   sim::StepWork work() const override;
+  ReadBatch read_batch(sim::BatchPlace place) const override;
   sim::Library library() const override;
   /// Returns the device name, or a list such as "cuda:0, cuda:1".
   std::string device() const override;
@@ -40,7 +41,9 @@ class TorchLearner final : public ModelLearner {
 
  private:
   /// Counts the operators of a step that uses only the first `samples` samples of a mini-batch.
-  std::vector<sim::OperatorWork> work_of(std::int64_t samples) const;
+  std::vector<sim::OperatorWork> work_of(sim::BatchPlace place, std::int64_t samples) const;
+  /// Returns the same work, extrapolated from small batches where that is exact.
+  sim::StepWork step_work(sim::BatchPlace place, std::int64_t samples) const;
 
   std::vector<std::string> devices_;  ///< assigned to workers round-robin
   Dataset data_;

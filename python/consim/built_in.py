@@ -101,6 +101,9 @@ class Split(Samples):
         next_tokens[text != 0] = targets
         return inputs, next_tokens
 
+    def shapes_may_vary(self, batch_size: int) -> bool:
+        return self._data.text
+
     def model_inputs(self) -> Inputs:
         mean, deviation = self._data.statistics
         return Inputs(self._data.shape, self._data.outputs, self._data.text, mean, deviation)

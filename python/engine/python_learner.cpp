@@ -367,13 +367,6 @@ PythonLearner::Part PythonLearner::part_of(sim::Split split, std::int64_t part) 
   return local_parts_[static_cast<std::size_t>(part)];
 }
 
-std::vector<std::int64_t> PythonLearner::batch(sim::BatchPlace place) const {
-  std::vector<std::int64_t> indices(static_cast<std::size_t>(batch_size()));
-  samples().batch(place, indices);
-  indices.resize(static_cast<std::size_t>(samples().samples_in(place)));
-  return indices;
-}
-
 std::uint64_t PythonLearner::seed(sim::BatchPlace place, base::Purpose use) const {
   const base::DrawPlace at{static_cast<std::uint64_t>(place.node),
                            static_cast<std::uint64_t>(place.step)};
@@ -488,6 +481,29 @@ sim::StepWork PythonLearner::work() const {
   } catch (const nb::python_error& error) {
     rethrow_for_caller(error);
   }
+}
+
+bool PythonLearner::has_varying_shapes() const {
+  if (built_in_data_ != nullptr) return ModelLearner::has_varying_shapes();
+  const nb::gil_scoped_acquire lock;
+  return nb::cast<bool>(training_.attr("shapes").attr("may_vary"));
+}
+
+// `reads` runs with the GIL.
+void PythonLearner::rehearse(const std::function<void()>& reads) const {
+  const nb::gil_scoped_acquire lock;
+  try {
+    training_.attr("shapes").attr("rehearse")(nb::cpp_function([&reads] { reads(); }));
+  } catch (const nb::python_error& error) {
+    rethrow_for_caller(error);
+  }
+}
+
+PythonLearner::ReadBatch PythonLearner::read_batch(sim::BatchPlace place) const {
+  const nb::object read = training_.attr("shapes").attr("read")(batch(place), seed(place));
+  return {nb::cast<std::int64_t>(read[0]), [this, read] {
+            return sim::StepWork{.operators = counted_work(read[1](training_.attr("count_work")))};
+          }};
 }
 
 std::unique_ptr<sim::LearnerWorker> PythonLearner::make_worker() const {

@@ -48,6 +48,9 @@ class PythonLearner final : public models::ModelLearner {
   bool reads_in_order() const override { return info_.reads_in_order; }
   std::int64_t worker_rows(int workers) const override;
   sim::StepWork work() const override;
+  bool has_varying_shapes() const override;
+  void rehearse(const std::function<void()>& reads) const override;
+  ReadBatch read_batch(sim::BatchPlace place) const override;
   void keep_counters() override;
   sim::Library library() const override { return library_; }
   std::string device() const override { return info_.device; }
@@ -70,8 +73,6 @@ class PythonLearner final : public models::ModelLearner {
     bool is_first, is_last;  ///< among the parts on which one model is evaluated
   };
   Part part_of(sim::Split split, std::int64_t part) const;
-  /// Returns the indices of the samples of a mini-batch.
-  std::vector<std::int64_t> batch(sim::BatchPlace place) const;
   /// Returns the seed for the random numbers of the model and the dataset.
   std::uint64_t seed(sim::BatchPlace place, base::Purpose use = base::Purpose::kNetwork) const;
   /// Converts a list of blocks, an array or None, and a dict of numbers. Requires the GIL.

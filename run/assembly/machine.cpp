@@ -108,13 +108,6 @@ std::vector<base::Duration> slowed_down(std::vector<base::Duration> times,
   return times;
 }
 
-base::Duration modelled_step(const NamedDevice& named, const sim::StepWork& work) {
-  const auto& [name, device] = named;
-  require_short(step_parts(device, work).longer(), "cluster.device",
-                fmt::format("a modeled step on \"{}\"", name));
-  return sim::step_time(device, work);
-}
-
 std::vector<base::Duration> step_times(const Scenario& scenario, const sim::StepWork& work) {
   const ClusterConfig& cluster = scenario.cluster;
   std::vector<base::Duration> times;
@@ -262,6 +255,13 @@ NamedDevice device_of(const Scenario& scenario, std::size_t place) {
   return device;
 }
 
+base::Duration modelled_step(const NamedDevice& named, const sim::StepWork& work) {
+  const auto& [name, device] = named;
+  require_short(step_parts(device, work).longer(), "cluster.device",
+                fmt::format("a modeled step on \"{}\"", name));
+  return sim::step_time(device, work);
+}
+
 Task make_task(const Scenario& scenario, const std::string& device,
                const MakeNetworkLearner& make_learner) {
   if (!needs_learner(scenario)) return {};
@@ -317,6 +317,7 @@ Machine make_machine(const Scenario& scenario, Task task) {
   }
   const sim::ParameterLayout& layout = task.learner->layout();
   sim::StepWork work = task.learner->work();
+  const std::size_t gradient_operators = work.operators.size();
   require_custom_parts(scenario, *task.learner);
   const sim::CustomOptimizer* custom = task.learner->custom_optimizer();
   const bool foreach = scenario.optimizer.foreach;
@@ -331,6 +332,8 @@ Machine make_machine(const Scenario& scenario, Task task) {
   const std::int64_t steps =
       task.has_one_batch ? *steps_per_epoch(scenario) : task.learner->steps_per_epoch();
   std::vector<std::int64_t> batches = task.learner->batches_per_epoch();
+  const auto* of_samples = dynamic_cast<const models::ModelLearner*>(task.learner.get());
+  const std::size_t update_operators = work.operators.size() - gradient_operators;
   return {.learner = std::move(task.learner),
           .data_note = std::move(task.note),
           .data_dir = std::move(task.data_dir),
@@ -338,7 +341,9 @@ Machine make_machine(const Scenario& scenario, Task task) {
           .steps_per_epoch = steps,
           .work = std::move(work),
           .cluster = std::move(cluster),
-          .client_batches = std::move(batches)};
+          .client_batches = std::move(batches),
+          .batches = of_samples,
+          .update_operators = update_operators};
 }
 
 }  // namespace consim::run

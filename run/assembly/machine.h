@@ -24,10 +24,12 @@
 #include <vector>
 
 #include "base/errors.h"
+#include "models/model_learner.h"
 #include "models/network_learner.h"
 #include "scenarios/config/scenario.h"
 #include "sim/cluster/cluster.h"
 #include "sim/learning/learner/learner.h"
+#include "sim/results/header.h"
 
 namespace consim::run {
 
@@ -59,6 +61,11 @@ struct Machine {
   sim::StepWork work = {};  ///< work of one training step; empty without a learner
   sim::Cluster cluster = {};
   std::vector<std::int64_t> client_batches = {};  ///< see sim::Learner::batches_per_epoch
+  // For batch_times.h:
+  const models::ModelLearner* batches = nullptr;  ///< within `learner`; null if it has no samples
+  std::size_t update_operators = 0;               ///< the optimizer's, which come last in `work`
+  results::BatchFactors batch_factors = {};
+  std::string batch_note = {};  ///< says so if not all batches were timed
 };
 
 Machine make_machine(const scenarios::Scenario& scenario, Task task);
@@ -73,6 +80,8 @@ struct NamedDevice {
 /// Returns entry `place` of cluster.device, which has one entry per node or one for all nodes,
 /// with the precision of the run.
 NamedDevice device_of(const scenarios::Scenario& scenario, std::size_t place = 0);
+/// Returns the time of the work on a device. Throws InputError if it is too long.
+base::Duration modelled_step(const NamedDevice& named, const sim::StepWork& work);
 
 models::NetworkLearnerConfig network_learner_config(const scenarios::Scenario& scenario,
                                                     const scenarios::NetworkWorkload& workload);

@@ -159,6 +159,9 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
   length_ = {file.summary.totals.steps_done,
              static_cast<double>(file.steps.back().step) / file.steps.back().epoch};
   step_seconds_ = static_cast<double>(std::ranges::min(file.cluster.step_ns)) / 1e9;
+  if (const std::vector<double>& factors = file.cluster.batch_factors.all; !factors.empty())
+    step_seconds_ *=
+        std::ranges::fold_left(factors, 0.0, std::plus()) / static_cast<double>(factors.size());
   ratio_ = file.summary.totals.simulated_seconds / (steps * step_seconds_) - 1;
   collective_ = collective_of(plain.scenario, file);
   if (const auto* workload = std::get_if<scenarios::NetworkWorkload>(&design.base.workload)) {

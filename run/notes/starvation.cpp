@@ -15,6 +15,7 @@ sim::Cluster on_ideal_network(const sim::Cluster& cluster) {
   ideal.nodes = cluster.nodes;
   ideal.seed = cluster.seed;
   ideal.step_time = cluster.step_time;
+  ideal.batch_factor = cluster.batch_factor;
   ideal.jitter = cluster.jitter;
   ideal.outages = cluster.outages;
   ideal.link.bandwidth = kUnlimitedBandwidth;

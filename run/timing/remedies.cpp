@@ -149,7 +149,8 @@ class Remedies {
     scenarios::Scenario changed = run_.scenario();
     const auto kinds =
         config_.step_time ? config_.step_time->nominal.size() : config_.device.size();
-    if (kinds > 1 || std::ranges::min(factors) > 1) return step_time_overrides(changed, times);
+    if (kinds > 1 || std::ranges::min(factors) > 1)  // a step time would equalize the batches too
+      return run_.cluster().batch_factor ? Overrides{} : step_time_overrides(changed, times);
     changed.cluster.stragglers = others.slow.empty() ? sim::Stragglers() : others;
     return overrides_for(changed, {"cluster.stragglers"});
   }

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "base/errors.h"
+#include "run/assembly/batch_times.h"
 #include "run/inputs/stored_run.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/loading/stored.h"
@@ -66,7 +67,14 @@ Assembly assemble_recorded(scenarios::Scenario scenario, const results::ResultFi
   machine.client_batches = file.cluster.client_batches;
   if (!machine.client_batches.empty() && std::ssize(machine.client_batches) != clients(scenario))
     base::refuse_file(file.summary.path, "it lacks the batches of some clients", "run it again");
-  return assemble_on(scenario, std::move(machine));
+  const auto& [all, last] = machine.batch_factors = file.cluster.batch_factors;
+  const auto is_factor = [](double factor) { return factor > 0 && std::isfinite(factor); };
+  if (!std::ranges::all_of(all, is_factor) || !std::ranges::all_of(last, is_factor) ||
+      (!last.empty() && std::ssize(last) != clients(scenario)))
+    base::refuse_file(file.summary.path, "the times of its batches are invalid", "run it again");
+  Assembly parts = assemble_on(scenario, std::move(machine));
+  apply_batch_factors(parts);
+  return parts;
 }
 
 }  // namespace
@@ -108,6 +116,10 @@ Retiming::Retiming(const results::ResultFile& file, const std::shared_ptr<const 
     notes_.emplace_back(
         "the rounds per step stay the same; on a faster network, the time budget would buy more "
         "instead");
+  if (cluster().batch_factor && scenario_.cluster.device.size() > 1)
+    notes_.emplace_back(
+        "the batches differ in shape, so the result can't tell what a node would save on another "
+        "device; run it with that cluster.device and run.timing_only = true");
   sim::Variables variables;
   make_algorithm(parts_, variables);
   if (variables.conditional().size() > 0)
@@ -134,6 +146,7 @@ Retimed Retiming::with(const std::vector<std::string>& overrides) const {
   scenarios::Scenario changed = scenarios::parse_scenario(text_, {.file = file_}, overrides);
   const bool loses_learner = needs_learner(scenario_) && !needs_learner(changed);
   scenarios::ClusterConfig& config = changed.cluster;
+  const bool is_modeled = !config.step_time;
   if (!config.step_time && config.stragglers == scenario_.cluster.stragglers &&
       !has_slow_clients(changed)) {
     config.step_time.emplace().nominal = cluster().step_time;
@@ -144,6 +157,7 @@ Retimed Retiming::with(const std::vector<std::string>& overrides) const {
   sim::Cluster other = make_cluster(changed, {}, cluster().message_size);
   other.stays = cluster().stays;
   other.client = cluster().client;
+  if (is_modeled) other.batch_factor = cluster().batch_factor;
   if (loses_learner) return run_watched(parts_, other, {}, steps_);
   return run_watched(parts_, other, variable_bytes_, steps_);
 }

@@ -3,9 +3,9 @@
 //   Retiming run(read_result("ring.h5"));
 //   run.with({}).time - run.with({"cluster.network.latency=1ms"}).time;
 //
-// The step times and message sizes are those that the result has recorded. Consensus control
-// repeats the recorded rounds, and a run that stopped early stops after the same step. The
-// scenario's graph and fabric files are read again.
+// The times of steps and batches and the message sizes are those that the result has recorded.
+// Consensus control repeats the recorded rounds, and a run that stopped early stops after the same
+// step. The scenario's graph and fabric files are read again.
 //
 // Errors: InputError for a launched script or a custom algorithm, whose timing depends on their
 // code, unless the caller has that algorithm, and if the scenario can no longer be read.

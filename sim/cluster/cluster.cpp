@@ -23,8 +23,10 @@ base::Duration compute_time(const Cluster& cluster, base::NodeId node, std::uint
                                                       : cluster.client_step_time;
   if (!of_clients.empty()) [[unlikely]]
     nominal = of_clients[static_cast<std::size_t>(client_on(cluster, node, step))];
-  if (std::holds_alternative<Constant>(cluster.jitter)) return std::min(nominal, kForever);
-  const double factor = draw(cluster.jitter, cluster.seed, node, step);
+  const bool is_constant = std::holds_alternative<Constant>(cluster.jitter);
+  if (is_constant && !cluster.batch_factor) return std::min(nominal, kForever);
+  double factor = is_constant ? 1 : draw(cluster.jitter, cluster.seed, node, step);
+  if (cluster.batch_factor) factor *= cluster.batch_factor(node, step);
   const double drawn = static_cast<double>(nominal.count()) * factor;
   if (drawn >= static_cast<double>(kForever.count())) return kForever;
   return base::Duration{std::llround(drawn)};

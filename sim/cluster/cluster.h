@@ -72,6 +72,8 @@ struct Cluster {
   base::Bytes gradient_bucket() const { return bucket.value_or(kDdpBucket); }
   /// Replaces `step_time` if sampled clients are stragglers: one value per client, or none.
   std::vector<base::Duration> client_step_time = {};
+  /// Returns the time of a node's mini-batch in a step, relative to the nominal time. Null for 1.
+  std::function<double(base::NodeId, std::int64_t)> batch_factor = {};
 };
 
 inline base::NodeId client_on(const Cluster& cluster, base::NodeId node, std::int64_t step) {
@@ -83,7 +85,7 @@ Cluster as_nccl(Cluster cluster);
 
 /// Returns the compute time of local step `step` on `node`: round(nominal · factor(seed, node,
 /// step)), capped at the clock's range (base::kEndOfTime). The nominal time is that of the node's
-/// client, if it has one.
+/// client, if it has one. The factor is the product of the jitter and the batch's factor.
 base::Duration compute_time(const Cluster& cluster, base::NodeId node, std::uint32_t step);
 
 /// Returns the cluster restricted to `nodes`, to compute the cost of collectives among them.

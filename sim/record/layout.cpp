@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <numeric>
 #include <string_view>
+#include <utility>
 
 #include "base/check.h"
 #include "sim/record/new_file.h"
@@ -296,14 +297,17 @@ void write_work(Hdf5Id file, const results::WorkRecord& work) {
 void write_cluster(Hdf5Id file, const results::ClusterRecord& cluster) {
   if (cluster == results::ClusterRecord{}) return;
   const FixedGroup group(file, "cluster");
+  std::string_view last_index;
   const auto write = [&](std::string_view index, std::string_view name, const auto& values) {
     if (values.empty()) return;
-    group.write_index(index, values.size());
+    if (std::exchange(last_index, index) != index) group.write_index(index, values.size());
     group.write(name, values);
   };
   write("node", "step_ns", cluster.step_ns);
   write("variable", "variable_bytes", cluster.variable_bytes);
   write("client", "client_batches", cluster.client_batches);
+  write("client", "last_batch_factor", cluster.batch_factors.last);
+  write("batch", "batch_factor", cluster.batch_factors.all);
   write("region", "region_name", cluster.regions);
   write("vertex", "vertex_name", cluster.vertices);
   if (cluster.average_ns >= 0) group.write_single("average_ns", cluster.average_ns);

@@ -139,6 +139,7 @@ std::int64_t space_of_header(const ResultHeader& header) {
       4 * static_cast<std::size_t>(header.evaluated_nodes) + bytes_of_layers(header.layers) +
       8 * header.samples.node.size() + 12 * header.samples.of_class.size() +
       12 * (header.cluster.step_ns.size() + header.cluster.client_batches.size()) +
+      16 * (header.cluster.batch_factors.all.size() + header.cluster.batch_factors.last.size()) +
       bytes_of_names(header.cluster.regions) + bytes_of_names(header.cluster.vertices) +
       8 * (header.rounds.step.size() + header.rounds.client.size());
   results::ModelRecord models = header.models;

@@ -107,6 +107,13 @@ struct WorkRecord {
   bool operator==(const WorkRecord&) const = default;
 };
 
+/// The compute times of mini-batches, relative to the nominal step time. At most one list is used.
+struct BatchFactors {
+  std::vector<double> all = {};   ///< by step, then by node; later steps repeat the list
+  std::vector<double> last = {};  ///< by client, for its last batch of an epoch; others have 1
+  bool operator==(const BatchFactors&) const = default;
+};
+
 /// /cluster: what the simulation has derived from the scenario. The group is optional.
 struct ClusterRecord {
   std::vector<std::int64_t> step_ns =
@@ -117,6 +124,7 @@ struct ClusterRecord {
   std::int64_t average_ns = -1;           ///< of one exact average of the models; −1: unknown
   std::vector<std::int64_t> client_batches = {};  ///< per epoch and client, with local epochs
   std::vector<std::string> vertices = {};         ///< their names in the fabric's graph file
+  BatchFactors batch_factors = {};
   bool operator==(const ClusterRecord&) const = default;
 };
 

@@ -232,6 +232,8 @@ void read_cluster(Inspection& inspection, ClusterRecord& cluster) {
   read_list(inspection, "step_ns", cluster.step_ns, "cluster");
   read_list(inspection, "variable_bytes", cluster.variable_bytes, "cluster");
   read_list(inspection, "client_batches", cluster.client_batches, "cluster");
+  read_list(inspection, "batch_factor", cluster.batch_factors.all, "cluster");
+  read_list(inspection, "last_batch_factor", cluster.batch_factors.last, "cluster");
   read_list(inspection, "region_name", cluster.regions, "cluster");
   read_list(inspection, "vertex_name", cluster.vertices, "cluster");
   with_dataset(inspection, fixed_dataset("cluster", "average_ns"),

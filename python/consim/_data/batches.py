@@ -187,6 +187,10 @@ class Batches:
         samples = self._sets[source]
         return Batch(samples.read(torch.from_numpy(indices)), len(indices), samples.collate)
 
+    def counted(self, samples: list[int] | Batch) -> Batch:
+        """Returns the batch of a counted step, given its indices or the batch itself."""
+        return samples if isinstance(samples, Batch) else self.plain(numpy.asarray(samples))
+
     def trial(self, size: int, number: int) -> numpy.ndarray:
         """The indices of the `number`-th batch for trial steps, spread over the training samples."""
         count = len(self.train)

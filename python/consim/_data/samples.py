@@ -73,6 +73,10 @@ class Samples(ABC):
         classes = int(self.labels.max()) + 1 if len(self.labels) else 0
         return Inputs(list(first.shape[1:]) if isinstance(first, Tensor) else [], classes)
 
+    def shapes_may_vary(self, batch_size: int) -> bool:
+        """Whether two batches of this size may differ in shape."""
+        return False
+
     def find_labels(self) -> None:  # noqa: B027
         """Fills in `labels`, even if that requires reading all samples."""
 
@@ -201,6 +205,10 @@ class Items(UserSamples):
 
     def read(self, indices: Tensor, place: Place | None = None) -> Any:
         return self.batch(indices) if self.collate is None else self._items(indices)
+
+    def shapes_may_vary(self, batch_size: int) -> bool:
+        """Without `collate`, random samples must have the same shape to be stacked."""
+        return self.collate is not None or (batch_size == 1 and type(self.dataset) is not torch_data.TensorDataset)
 
     def _items(self, indices: Tensor) -> list[Any]:
         with self._one_reads:

@@ -98,13 +98,13 @@ class Worker(Evaluator):
         read = functools.partial(self._batch, samples, self._batches.training, place)
         return self._run(seed, lambda _: read().collated(), contextlib.nullcontext)
 
-    def count_work(self, rows: Rows, samples: numpy.ndarray) -> Counter:
+    def count_work(self, rows: Rows, samples: list[int] | Batch) -> Counter:
         """Lists the operators of one step. The memory layout makes no difference to the simulated time."""
         with self.copy(rows) as replica, self.exclusive(0, replica), replica.loaded(rows):
             for module in replica.model.modules():
                 if isinstance(module, Arranged):
                     module.pixels_together = False
-            return self._counted_step(replica, self._batches.plain(samples))
+            return self._counted_step(replica, self._batches.counted(samples))
 
     def _counted_step(self, replica: Replica, batch: Batch) -> Counter:
         size, objective = self._micro_batch_size, self.objective(replica)

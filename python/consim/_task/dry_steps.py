@@ -15,7 +15,6 @@ import dataclasses
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
-import numpy
 import torch
 
 from consim._cost import activations
@@ -70,7 +69,7 @@ class DryWorker(Worker):
         with self.exclusive(1):
             return self._batches.plain(self._batches.trial(size, 0))
 
-    def count_work(self, rows: Rows, samples: numpy.ndarray) -> Counter:
+    def count_work(self, rows: Rows, samples: list[int] | Batch) -> Counter:
         with contextlib.suppress(Exception):  # these samples may take another path than those of the trial
             return super().count_work(rows, samples)
         return Worker(self._training).count_work(self.replicas.initial_rows(), samples)

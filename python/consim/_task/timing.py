@@ -10,18 +10,18 @@ import contextlib
 from collections.abc import Iterator
 from typing import Any
 
-import numpy
 import torch
 from torch import Tensor, nn
 
 from consim import _engine
 from consim._cost import unwritten
 from consim._cost.operators import Call, Counter, without_counters
-from consim._data.batches import Batches, Settings
+from consim._data.batches import Batch, Batches, Settings
 from consim._state import round_hooks
 from consim._state.findings import Findings
 from consim._state.skeleton import IS_AVAILABLE, is_large, is_meta, skeleton
 from consim._task import model_info
+from consim._task.batch_shapes import BatchShapes
 from consim._task.task import Task
 from consim._torch import torch_state
 from consim._torch.nested import each, tensors_in
@@ -44,6 +44,7 @@ class Timing:
         self._task, self._settings, self._findings, self._runner = task, settings, findings, runner
         with torch_state.seeded(0), task.train.unopened():
             self._batches = batches = Batches(task.data, settings, findings.note)
+        self.shapes = BatchShapes(runner, batches, settings, task.train.generators)
         self.optimizer = _Update(task, task.optimizer, runner.learning_rate) if task.optimizer else None
         self.count_work(batches.trial(settings.batch_size, 0).tolist())
 
@@ -51,11 +52,11 @@ class Timing:
         trained = [(name, list(one.shape)) for name, one in self._task.model.named_parameters() if one.requires_grad]
         return model_info.make(self._runner, self._batches, trained)
 
-    def count_work(self, samples: list[int]) -> list[Call]:
+    def count_work(self, samples: list[int] | Batch) -> list[Call]:
         task, size = self._task, self._settings.micro_batch_size
         precision = Precision("float32", torch.device("cpu"), self._findings.note)
         with task.train.unopened():
-            batch = self._batches.plain(numpy.asarray(samples))
+            batch = self._batches.counted(samples)
             parts = [one.collated() for one in ([batch] if size is None else batch.split(size))]
         with self._runner.rehearsal(), precision.step(), skeleton(task.model, task.loss, task.params) as replica:
             round_hooks.call(replica, round_hooks.START)

@@ -6,6 +6,7 @@ rejected with the cause. The parts that keep it:
     Task              the model with its loss and data (task.py)
     Runner, Training  the runs of one call, and one of them, which starts with trial steps (trial.py)
     Timing            replaces Training in a timing-only run of a large model (timing.py); else see dry_steps.py
+    BatchShapes       finds the batches whose compute times differ (batch_shapes.py)
     Replicas          makes copies of the model (_state/)
     Nodes             each node's own copy and optimizer (_gradients/nodes.py)
     Attributes        copies, averages and stores what they hold besides parameters and buffers (_state/attributes.py)
@@ -34,7 +35,7 @@ from consim._backend import Backend, choice
 from consim._backend.rows import Host
 from consim._cost.activations import SkippedActivations
 from consim._cost.operators import Call
-from consim._data.batches import Batches, Settings
+from consim._data.batches import Batch, Batches, Settings
 from consim._data.samples import UserSamples
 from consim._gradients import kernels, processes
 from consim._gradients.nodes import LocalNodes, Nodes
@@ -49,6 +50,7 @@ from consim._state.frozen import size_of
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
 from consim._task import dry_steps, model_info, parallelism, timing, trial
+from consim._task.batch_shapes import BatchShapes
 from consim._task.task import Options, Task
 from consim._torch import compat, heap, loading, out_of_memory, torch_state
 from consim._torch.precision import Precision
@@ -219,6 +221,8 @@ class Training:
             self.replicas = runner.replicas_for(_loss_for(task, settings, findings))
             self._largest_parameter = max(map(size_of, self.replicas.first.parameters.tensors))
             self.shared_generators = runner.shared_generators()
+            generators = [*self.replicas.first.inside.generators, *self.shared_generators]
+            self.shapes = BatchShapes(runner, self.batches, settings, generators)
             recipe = task.optimizer
             self.optimizer = Optimizer(recipe, self.replicas, runner.learning_rate, threads) if recipe else None
             self._holds_rows = choice.holds_rows(runner.options.backend, self.replicas.first)
@@ -376,12 +380,12 @@ class Training:
         with self.precision.step(), self.replicas.common.turn:
             return Worker(self)
 
-    def count_work(self, samples: list[int]) -> list[Call]:
+    def count_work(self, samples: list[int] | Batch) -> list[Call]:
         """Lists the operators of one training step on these samples."""
         with self._runner.task.train.unopened(), heap.without_holes(self._largest_parameter):
-            with out_of_memory.explained(len(samples)), self.rehearsal():
+            with out_of_memory.explained(self._settings.batch_size), self.rehearsal():
                 worker = self._dry_worker() or Worker(self)
-                counter = worker.count_work(self.replicas.initial_rows(), numpy.asarray(samples))
+                counter = worker.count_work(self.replicas.initial_rows(), samples)
         for note in [] if self._runner.has_step_time else counter.notes:
             self._runner.findings.note(note)
         return [call for call in counter.calls if call.name not in self._runner.uncounted]

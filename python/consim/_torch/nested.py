@@ -6,7 +6,7 @@ import collections
 import copy
 import dataclasses
 import math
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from typing import Any
 
 import torch
@@ -38,6 +38,19 @@ def tensors_in(value: Any) -> Iterator[Tensor]:
             yield from tensors_in(part)
     elif fields := _fields(value):
         yield from tensors_in(fields)
+
+
+def shapes_in(value: Any) -> Hashable:
+    """Returns a key that is equal for batches whose tensors, arrays and lists have the same shapes."""
+    if isinstance(value, Tensor):
+        if value.is_nested:
+            return tuple(one.shape for one in value.unbind())
+        return value.shape, value.dtype, value.layout != torch.strided and value._nnz()
+    if isinstance(value, (Mapping, tuple, list)):
+        return tuple(map(shapes_in, value.values() if isinstance(value, Mapping) else value))
+    if hasattr(value, "__array_interface__"):
+        return getattr(value, "shape", None)
+    return () if isinstance(value, (int, float, str)) else tuple(map(shapes_in, tensors_in(as_containers(value))))
 
 
 def tensor_of(values: Any) -> Tensor:
