@@ -99,16 +99,12 @@ class BatchTimes(unittest.TestCase):
         # The optimizer's steps and the sums of gradients differ, which are under 5 % of the work of a short text.
         numpy.testing.assert_allclose(one.simulated_seconds, run(tiny, **task).simulated_seconds, rtol=0.05)
 
-    def test_a_short_last_batch_and_each_nodes_tensors_take_their_own_times(self) -> None:
+    def test_a_short_last_batch_takes_less_time(self) -> None:
         tokens = torch.ones(9, 8, dtype=torch.long)
         task: dict[str, Any] = {"train": tokens, "test": tokens, "collate_fn": None}
         result = run({"algorithm": {"kind": "fedavg", "local_epochs": 1}, "run.steps": 6}, **task)
         self.assert_takes(result, 2 * (2 * seconds_of((4, 8)) + seconds_of((1, 8))))
         self.assertNotIn("timed again", str(result.explain(what_if=True).notes))
-        task = {**task, "train": [{"ids": tokens}, {"ids": tokens.repeat(1, 3)}], "test": {"ids": tokens}}
-        task["step"] = lambda model, batch: step(model, batch["ids"])
-        keys = {**TIMING, "topology.nodes": 2, "algorithm.kind": "allreduce"}
-        self.assert_takes(run(keys, **task), 12 * seconds_of((4, 24)))
 
     def test_a_given_step_time_applies_to_all_batches(self) -> None:
         self.assert_takes(run({"cluster.step_time": "1 s"}), 12)

@@ -7,7 +7,7 @@ import contextlib
 import functools
 import threading
 import types
-from collections.abc import Callable, Hashable
+from collections.abc import Callable
 from typing import Any
 
 import cloudpickle
@@ -20,7 +20,7 @@ from consim._data import collation
 from consim._data.samples import NO_LABELS, Items, Place, Samples, UserSamples
 from consim._state import reach
 from consim._torch import torch_state
-from consim._torch.nested import shapes_in, tensors_in
+from consim._torch.nested import tensors_in
 
 _CACHE_BYTES = 1 << 30  # of the datasets that a function has loaded; no result depends on it
 _ITEM_BYTES = 4096  # assumed for a sample of a Dataset, whose memory is unknown
@@ -43,7 +43,6 @@ class PerNode(UserSamples):
         self._cached_bytes = 0
         self._sizes: list[int] = []
         self._labels: list[numpy.ndarray] = []
-        self._shapes: set[Hashable] = set()  # of the nodes whose samples have one shape
         self._use(1 if callable(source) else len(source))
 
     def use_nodes(self, nodes: int) -> None:
@@ -77,8 +76,6 @@ class PerNode(UserSamples):
                     f"{self._argument}: the DataLoaders of nodes 0 and {node} have different collate functions, but "
                     "evaluations mix their samples; move the difference to the datasets"
                 )
-            if not samples.shapes_may_vary(1):
-                self._shapes.add(shapes_in(samples.batch(torch.zeros(1, dtype=torch.int64, device="cpu"))))
             self._sizes.append(len(samples))
             self._labels.append(samples.labels)
         self.sizes = numpy.array(self._sizes[:nodes], numpy.int64)
@@ -135,7 +132,7 @@ class PerNode(UserSamples):
             ) from None
 
     def shapes_may_vary(self, batch_size: int) -> bool:
-        return len(self._shapes) > 1 or self.of_node(0).shapes_may_vary(batch_size)
+        return self.of_node(0).shapes_may_vary(batch_size)
 
     def find_labels(self) -> None:
         for node in range(len(self.sizes)):
