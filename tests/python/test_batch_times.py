@@ -62,7 +62,7 @@ def seconds_of(shape: tuple[int, ...], is_fast: bool = False) -> float:
 
 class BatchTimes(unittest.TestCase):
     def assert_takes(self, result: consim.Result, seconds: float) -> None:
-        self.assertAlmostEqual(result.simulated_seconds, seconds, delta=1e-7)  # each step and message is rounded to 1 ns
+        self.assertAlmostEqual(result.simulated_seconds, seconds, delta=1e-7)  # each duration is rounded to 1 ns
 
     def test_a_run_takes_the_sum_of_its_batches_whether_it_trains_or_not(self) -> None:
         def crop(texts: list[Tensor]) -> Tensor:
