@@ -198,6 +198,7 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
     header.cluster.tensor_bytes.push_back(size.count);
   header.cluster.buffer_bytes = parts.machine.cluster.buffer_size.count;
   header.cluster.client_batches = parts.machine.client_batches;
+  header.cluster.batch_factors = parts.machine.batch_factors;
   header.rounds = rounds_record(parts);
   header.clients = has_client_table(scenario, parts) ? parts.clients : 0;
   if (!scenario.run.timing_only)

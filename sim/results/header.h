@@ -107,6 +107,13 @@ struct WorkRecord {
   bool operator==(const WorkRecord&) const = default;
 };
 
+/// The compute times of mini-batches, relative to the nominal step time. At most one list is used.
+struct BatchFactors {
+  std::vector<double> all = {};   ///< by step, then by node; later steps repeat the list
+  std::vector<double> last = {};  ///< by client, for its last batch of an epoch; others have 1
+  bool operator==(const BatchFactors&) const = default;
+};
+
 /// /cluster: what the simulation has derived from the scenario. The group is optional.
 struct ClusterRecord {
   std::vector<std::int64_t> step_ns =
@@ -119,6 +126,7 @@ struct ClusterRecord {
   std::vector<std::string> vertices = {};         ///< their names in the fabric's graph file
   std::vector<std::int64_t> tensor_bytes = {};    ///< of the parameters, if they make the message
   std::int64_t buffer_bytes = 0;                  ///< of the buffers, likewise
+  BatchFactors batch_factors = {};
   bool operator==(const ClusterRecord&) const = default;
 };
 

@@ -131,6 +131,9 @@ class PerNode(UserSamples):
                 "shape, or else a collate_fn"
             ) from None
 
+    def shapes_may_vary(self, batch_size: int) -> bool:
+        return self.of_node(0).shapes_may_vary(batch_size)
+
     def find_labels(self) -> None:
         for node in range(len(self.sizes)):
             samples = self.of_node(node)
