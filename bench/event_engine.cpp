@@ -66,8 +66,12 @@ Cluster cluster_of(int n) {
           .seed = 1,
           .step_time = {kStepTime},
           .jitter = LogNormal{kSigma},
-          .link = {.latency = kLatency, .bandwidth = {1.25e9}, .sharing = Sharing::kNic},
-          .all_reduce = AllReduce::kNccl};  // the default of scenarios
+          .link = {.latency = kLatency,
+                   .bandwidth = {1.25e9},
+                   .sharing = Sharing::kNic,
+                   .window = kTcpWindow},
+          .all_reduce = AllReduce::kNccl,  // this and TCP are the defaults of scenarios
+          .slow_start = SlowStart::kAfterIdle};
 }
 
 void count(benchmark::State& state, std::uint64_t messages) {

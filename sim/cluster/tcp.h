@@ -62,7 +62,7 @@ class TcpConnections {
     return {from, to, client(to, step) + client(from, step) * 0x9e3779b1u};
   }
   /// Starts a burst whose first byte would arrive at `head`, and returns how long it stalls.
-  base::Duration send(const Id& id, base::Time head, const Burst& burst) {
+  [[gnu::always_inline]] base::Duration send(const Id& id, base::Time head, const Burst& burst) {
     Sorted& all = connections_of(id);
     auto found = find(all, id);
     if (found == all.end() || found->clients != id.clients) [[unlikely]]
@@ -73,7 +73,9 @@ class TcpConnections {
       if (head - one.time > kTimeoutMargin / 2) cool(one, head - one.time, burst);
       one.time = head;
     }
-    if (one.window < kCeiling * burst.bytes_per_round_trip()) grow(one, id, head, burst);
+    if (one.window < 2 * static_cast<double>(burst.size.count) &&
+        one.window < kCeiling * burst.bytes_per_round_trip())
+      grow(one, id, head, burst);
     return std::max(one.time, head) - head;
   }
   /// Sends the stream of a collective among `nodes`, which would last for `time`, and returns the
@@ -142,6 +144,8 @@ class TcpConnections {
     return at(id.from == cluster_.nodes ? id.to : id.from).connections;
   }
   static Sorted::iterator find(Sorted& all, const Id& id) {
+    if (all.size() == 2)  // the usual case, without a branch that is hard to predict
+      return all.begin() + (all[0].clients < id.clients) + (all[1].clients < id.clients);
     return std::lower_bound(
         all.begin(), all.end(), id.clients,
         [](const Connection& one, std::uint32_t clients) { return one.clients < clients; });

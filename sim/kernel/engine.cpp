@@ -105,14 +105,27 @@ Engine::Outcome Engine::stopped() const {
 void Engine::prefetch(const Event& event) const {
   if (event.event_class != EventClass::kMessageReceived) network_->prefetch(event.target);
   if (event.event_class == EventClass::kPacketArrived) return;
-  if (const TcpConnections& tcp = network_->tcp(); tcp.any())
-    tcp.prefetch(event.source), tcp.prefetch(event.target);
+  if (const TcpConnections& tcp = network_->tcp(); tcp.any()) {
+    tcp.prefetch(event.source);
+    tcp.prefetch(event.target);
+  }
   const bool is_message = event.event_class == EventClass::kMessageReceived;
   rendezvous_.prefetch(event.target, !is_message);
   if (is_message) rendezvous_.prefetch(event.source, false);
   __builtin_prefetch(&nodes_[static_cast<std::size_t>(event.target)]);
   __builtin_prefetch(&nodes_[static_cast<std::size_t>(event.source)]);
   algorithm_.prefetch(event.target);
+}
+
+// Their cache misses then overlap.
+void Engine::prefetch_receivers() const {
+  for (const Intent& intent : outbox_.intents())
+    if (const auto* message = std::get_if<Send>(&intent)) {
+      rendezvous_.prefetch(message->to, true);
+      network_->prefetch(message->to);
+      __builtin_prefetch(&nodes_[static_cast<std::size_t>(message->to)]);
+      if (network_->tcp().any()) network_->tcp().prefetch(message->to);
+    }
 }
 
 // Packets still reach an offline node's port, but the node handles no events until it is back. The
@@ -226,6 +239,7 @@ struct Engine::IntentVisitor {
 
 void Engine::execute_intents(NodeId node) {
   ended_step_ = -1;
+  if (nodes_.size() > kNodesInCache) prefetch_receivers();
   for (const Intent& intent : outbox_.intents()) {
     if (const auto* message = std::get_if<Send>(&intent))  // common case; faster than std::visit
       send(node, *message);

@@ -233,6 +233,7 @@ class Engine final : private Driver {
 
   struct IntentVisitor;  // visitor that executes one intent of a node
   void prefetch(const Event& event) const;
+  void prefetch_receivers() const;
   void handle(const Event& event);
   void execute_intents(NodeId node);
   Swarm& execute_now(NodeId node) override;

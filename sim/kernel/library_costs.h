@@ -57,7 +57,8 @@ class LibraryCosts {
     if (!posted_.empty()) posted_[static_cast<std::size_t>(node)] = time;
   }
   /// Returns NCCL's start time, and the rate of the message on an otherwise idle network.
-  SendCost cost(const Event& message, const NetworkModel::Path& path, SendLibrary by) {
+  [[gnu::always_inline]] SendCost cost(const Event& message, const NetworkModel::Path& path,
+                                       SendLibrary by) {
     SendCost cost{.rate = path.rate};
     if (path.route == nullptr && cluster_.link.window.count > 0)
       cost.rate = std::min(cost.rate, window(path.latency));
@@ -72,7 +73,8 @@ class LibraryCosts {
                     nccl_send_cost(cluster_, path.route, message.size(), by.nccl_ranks)};
     return {nccl.start, std::min(cost.rate, nccl.rate)};
   }
-  Start send(const Event& message, const NetworkModel::Path& path, const Call& call) {
+  [[gnu::always_inline]] Start send(const Event& message, const NetworkModel::Path& path,
+                                    const Call& call) {
     const auto [start, rate] = cost(message, path, call.by);
     const bool awaits_notice = call.by.is_gloo && message.is_matched;
     Start delays{start};
