@@ -21,7 +21,7 @@ from clusters import CLUSTERS, METHODS, Cluster
 
 import consim
 
-# A timing-only scenario has no buffers, and can't send before it receives.
+# A timing-only scenario has no buffers, can't send before it receives, and has only the textbook's butterfly.
 ALGORITHMS: dict[str, dict[str, Any]] = {
     "ddp": {"kind": "allreduce"},
     "ddp-buckets": {"kind": "allreduce"},
@@ -30,7 +30,6 @@ ALGORITHMS: dict[str, dict[str, Any]] = {
     "exp": {"kind": "dsgd"},
     "exp-overlap": {"kind": "dsgd", "order": "combine_then_adapt"},
     "server": {"kind": "local_sgd", "period": 1, "exact": True},
-    "butterfly": {"kind": "local_sgd", "period": 1, "exact": True},
 }
 GROUPS = {
     "All-reduce": ["ddp", "ddp-buffers", "ddp-buckets", "local"],
@@ -58,8 +57,7 @@ def as_scenario(method: str, cluster: Cluster) -> float:
     warm_up, block = loops.lengths(method, cluster)
     own_keys = {
         "ddp-buckets": {"bucket": f"{cluster.message_bytes // cluster.layers} B"},
-        "server": {"server_bandwidth": f"{cluster.down} Mbit/s"},
-        "butterfly": {"collective": "butterfly"},
+        "server": {"server_bandwidth": f"{cluster.down} Mbit/s", "sharing": "nic"},
     }
     keys = network(cluster, cluster.nodes) | {"collective": "gloo"} | own_keys.get(method, {})
     scenario = {

@@ -41,12 +41,6 @@ TcpConnections::Sorted::iterator TcpConnections::open(const Id& id, base::Time n
 
 void TcpConnections::cool(Connection& one, base::Duration idle, const Burst& burst) const {
   if (cluster_.slow_start != SlowStart::kAfterIdle || idle.count() <= 0) return;
-  if (const char* v = getenv("SOFT")) {
-    double h = std::max(
-        0.0, base::seconds(idle) / base::seconds(burst.round_trip + kTimeoutMargin) - atof(v));
-    one.window = std::max(kInitialWindow, one.window * std::exp2(-h));
-    return;
-  }  // TMP
   const auto timeouts = std::min<std::int64_t>(idle / (burst.round_trip + kTimeoutMargin), 1024);
   one.window = std::max(kInitialWindow, std::ldexp(one.window, -static_cast<int>(timeouts)));
 }
@@ -60,8 +54,10 @@ void TcpConnections::grow(Connection& one, const Id& id, base::Time head, const 
     sent += window;
   }
   one.time = std::min(std::max(one.time, head) + scaled(burst.round_trip, trips), base::kEndOfTime);
-  const double grown = std::min({one.window + size * static_cast<double>(burst.count), 2 * size,
-                                 kCeiling * burst.bytes_per_round_trip()});
+  // With one more segment, a window that is halved once per burst reaches the burst's size, as real
+  // ones do. Otherwise it would approach that size from below, and stall forever.
+  const double grown = std::min({one.window + (size + kSegment) * static_cast<double>(burst.count),
+                                 2 * (size + kSegment), kCeiling * burst.bytes_per_round_trip()});
   one.window = std::max(one.window, grown);
 }
 

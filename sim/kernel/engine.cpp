@@ -41,7 +41,7 @@ Engine::Engine(const Cluster& cluster, Parts parts)
       asynchronous_(parts.algorithm.asynchronous()),
       may_be_delayed_(Dispatch::is_needed(cluster) || cluster.loss.probability > 0 ||
                       !std::holds_alternative<NoOutages>(cluster.outages)),
-      network_(NetworkModel::of(cluster)),
+      network_(NetworkModel::of(cluster, parts.for_programs)),
       library_(cluster, network_->tcp()),
       outages_(cluster.outages, cluster.nodes, cluster.seed),
       nodes_(static_cast<std::size_t>(cluster.nodes)),

@@ -115,6 +115,7 @@ class Engine final : private Driver {
     MessageSizes sizes = {};  ///< sizes of compressed variables; others use Cluster::message_size
     ActivityObserver* activities = nullptr;  ///< null if the run is not traced
     CriticalPath* path = nullptr;            ///< null if it isn't recorded
+    bool for_programs = false;               ///< see NetworkModel::of
   };
 
   Engine(const Cluster& cluster, Parts parts);

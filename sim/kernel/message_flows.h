@@ -8,7 +8,7 @@
 // when the last byte of the previous one has arrived. Messages of other pairs share the links with
 // it. While a lost message waits for retransmission, later ones overtake it.
 //
-//   MessageFlows flows(cluster);
+//   MessageFlows flows(cluster, cluster.fabric);
 //   flows.latency(event);                 // time to the first byte, without loss
 //   flows.begin(event);                   // starts the flow at event.time
 //   Time next = flows.next(queue, now);   // time of the earliest event, including arrivals
@@ -19,18 +19,15 @@
 
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/fabrics/flows.h"
-#include "sim/cluster/nccl_sends.h"
 #include "sim/kernel/event_queue.h"
 
 namespace consim::sim {
 
 class MessageFlows {
  public:
-  /// Keeps a reference to `cluster`, which must have a fabric.
-  explicit MessageFlows(const Cluster& cluster)
-      : cluster_(cluster),
-        flows_(fabric_of_sends(cluster)),
-        connections_(static_cast<std::size_t>(cluster.nodes)) {}
+  /// Keeps a reference to `cluster`.
+  MessageFlows(const Cluster& cluster, const Fabric& fabric)
+      : cluster_(cluster), flows_(fabric), connections_(static_cast<std::size_t>(cluster.nodes)) {}
 
   /// Returns the message's route, which is valid until the next call.
   const Route& route(const Event& message) { return flows_.route(hosts_of(message)); }

@@ -3,10 +3,16 @@
 #include <algorithm>
 
 #include "sim/cluster/client_speeds.h"
+#include "sim/cluster/fabrics/fabric_kinds.h"
+#include "sim/cluster/nccl_sends.h"
 #include "sim/kernel/message_flows.h"
 
 namespace consim::sim {
 namespace {
+
+NetworkModel::Path between_ports(const LinkModel& link) {
+  return {link.latency, link.bandwidth, link.bandwidth, link.bandwidth};
+}
 
 class SeparateLinks final : public NetworkModel {
  public:
@@ -40,10 +46,7 @@ class Ports final : public BookedPorts {
  public:
   explicit Ports(const Cluster& cluster) : BookedPorts(cluster) { has_own_ports_ = true; }
 
-  Path path(const Event&) override {
-    const LinkModel& link = cluster_.link;
-    return {link.latency, link.bandwidth, link.bandwidth, link.bandwidth};
-  }
+  Path path(const Event&) override { return between_ports(cluster_.link); }
   Arrival enter(const Event& message, const Entry& entry) override {
     if (!message.is_matched)
       return {ports_.depart(message.source, entry.begin, message.size(), entry.copies), false};
@@ -101,9 +104,10 @@ class ClientLinks final : public BookedPorts {
 
 class FabricFlows : public NetworkModel {
  public:
-  explicit FabricFlows(const Cluster& cluster) : NetworkModel(cluster), flows_(cluster) {}
+  FabricFlows(const Cluster& cluster, const Fabric& fabric)
+      : NetworkModel(cluster), flows_(cluster, fabric) {}
 
-  Path path(const Event& message) final {
+  Path path(const Event& message) override {
     const Route& route = flows_.route(message);
     Path way{route.latency, rate_of(cluster_.fabric, route)};
     way.route = &route;
@@ -139,10 +143,24 @@ class FabricFlows : public NetworkModel {
   MessageFlows flows_;
 };
 
+class FairPorts final : public FabricFlows {
+ public:
+  explicit FairPorts(const Cluster& cluster)
+      : FabricFlows(
+            cluster,
+            make_fabric(
+                StarFabric{}, cluster.nodes,
+                {cluster.link.latency, cluster.link.bandwidth, cluster.link.bandwidth, {}})) {}
+
+  Path path(const Event&) override { return between_ports(cluster_.link); }
+};
+
 // The uploads are the senders' work, and the downloads flow through the fabric.
 class ObjectStore final : public FabricFlows {
  public:
-  explicit ObjectStore(const Cluster& cluster) : FabricFlows(cluster) { stores_messages_ = true; }
+  explicit ObjectStore(const Cluster& cluster) : FabricFlows(cluster, cluster.fabric) {
+    stores_messages_ = true;
+  }
 };
 
 }  // namespace
@@ -154,12 +172,15 @@ NetworkModel::NetworkModel(const Cluster& cluster)
     server_ = std::make_unique<ServerTransfers>(cluster, tcp_);
 }
 
-std::unique_ptr<NetworkModel> NetworkModel::of(const Cluster& cluster) {
+std::unique_ptr<NetworkModel> NetworkModel::of(const Cluster& cluster, bool for_programs) {
   if (cluster.fabric.is_store) return std::make_unique<ObjectStore>(cluster);
-  if (cluster.link.sharing == Sharing::kFlows) return std::make_unique<FabricFlows>(cluster);
+  if (cluster.link.sharing == Sharing::kFlows)
+    return std::make_unique<FabricFlows>(cluster, fabric_of_sends(cluster));
   if (has_client_links(cluster)) return std::make_unique<ClientLinks>(cluster);
-  if (cluster.link.sharing == Sharing::kNic) return std::make_unique<Ports>(cluster);
-  return std::make_unique<SeparateLinks>(cluster);
+  if (cluster.link.sharing == Sharing::kNone) return std::make_unique<SeparateLinks>(cluster);
+  if (for_programs && cluster.slow_start != SlowStart::kNever)
+    return std::make_unique<FairPorts>(cluster);
+  return std::make_unique<Ports>(cluster);
 }
 
 }  // namespace consim::sim

@@ -4,6 +4,7 @@
 //   model          messages share                          see
 //   separate       nothing                                 sim/cluster/fabrics/network.h
 //   ports          the ports of their two nodes            sim/cluster/fabrics/network.h
+//   fair ports     the same, but all at once               message_flows.h
 //   client links   the links of the nodes' clients         sim/cluster/client_speeds.h
 //   fabric         the links of their routes, fairly       message_flows.h
 //   store          a fabric; their senders only upload     dispatch.h
@@ -50,8 +51,9 @@ class NetworkModel {
     bool is_last_byte = true;  ///< otherwise it is the first, and `carry` continues from there
   };
 
-  /// Keeps a reference to the cluster.
-  static std::unique_ptr<NetworkModel> of(const Cluster& cluster);
+  /// Keeps a reference to the cluster. In an algorithm's round, only the last arrival at a node
+  /// matters. A program can react to each one, so its TCP connections share their ports fairly.
+  static std::unique_ptr<NetworkModel> of(const Cluster& cluster, bool for_programs = false);
   NetworkModel(const NetworkModel&) = delete;
   NetworkModel& operator=(const NetworkModel&) = delete;
   virtual ~NetworkModel() = default;

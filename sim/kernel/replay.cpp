@@ -19,8 +19,11 @@ constexpr std::uint32_t kFirstSendTimer = 3u << 30;
 Replay::Replay(const Cluster& cluster, ActivityObserver* activities, CriticalPath* path)
     : cluster_(cluster),
       path_(path),
-      engine_(cluster,
-              {.algorithm = *this, .observer = *this, .activities = activities, .path = path}),
+      engine_(cluster, {.algorithm = *this,
+                        .observer = *this,
+                        .activities = activities,
+                        .path = path,
+                        .for_programs = true}),
       looks_ahead_(std::holds_alternative<NoOutages>(cluster.outages)),
       programs_(static_cast<std::size_t>(cluster.nodes)),
       links_(cluster) {

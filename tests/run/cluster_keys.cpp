@@ -49,6 +49,7 @@ const std::map<std::string, std::string> kChanged = {
     {"network.port", "network={sharing='flows',port='1 Mbit/s'}"},
     {"network.upload", "network.upload='1 Mbit/s'"},
     {"network.links", "network={sharing='flows',links=[{link='all',bandwidth='1 Mbit/s'}]}"},
+    {"network.tcp", "network.tcp.enabled=false"},
     {"network.window", "network={sharing='flows',window='1 kB'}"},
     {"network.hosts", "network={sharing='flows',hosts=[0,0,1,2]}"},
     {"network.servers", "network.servers={gpus=2}"},

@@ -4,7 +4,7 @@ consim_compile_settings(consim_flow_case)
 
 consim_add_test(cluster
   SOURCES collective.cpp device.cpp distribution.cpp flows.cpp disturbances.cpp
-    measured_profiles.cpp network.cpp
+    measured_profiles.cpp network.cpp shared_link.cpp tcp.cpp
   LINK consim::cluster consim_flow_case rapidcheck
   OPTIMIZED) # its oracles compute for some time
 

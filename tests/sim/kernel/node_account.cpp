@@ -111,7 +111,7 @@ std::vector<std::int64_t> arrivals(MessageFlows& flows, std::size_t count) {
 // Two messages to different nodes share the port; the third waits for the first to the same node.
 BOOST_AUTO_TEST_CASE(messages_between_two_nodes_follow_each_other) {
   const Cluster cluster = cluster_with();
-  MessageFlows flows(cluster);
+  MessageFlows flows(cluster, cluster.fabric);
   flows.begin(message(0, 1));
   flows.begin(message(1, 2));
   flows.begin(message(2, 1));
@@ -122,7 +122,7 @@ BOOST_AUTO_TEST_CASE(messages_between_two_nodes_follow_each_other) {
 BOOST_AUTO_TEST_CASE(each_copy_of_a_message_takes_its_time) {
   const Cluster cluster = cluster_with({.probability = 0.5});
   for (std::uint32_t i = 0; i < 20; ++i) {
-    MessageFlows flows(cluster);
+    MessageFlows flows(cluster, cluster.fabric);
     flows.begin(message(i, 1));
     const std::int64_t copies = 1 + failures(cluster.loss, cluster.seed, {0, 1, i, 0});
     BOOST_TEST(arrivals(flows, i + 1).back() == copies * kSize);
