@@ -33,7 +33,7 @@ class Cluster:
 
 
 FAR = Cluster(latency=50)
-CLUSTERS = {
+ORDINARY = {
     "far-8": replace(FAR, nodes=8),
     "far-4": FAR,
     "even": Cluster(layers=8),
@@ -46,4 +46,12 @@ CLUSTERS = {
     "far-large": replace(FAR, step=400, layers=32),
     "slow-link": Cluster(step=200, slow_link=20),
     "far-fast": replace(FAR, nodes=2, down=500, up=500, step=400, layers=64, methods=("ddp", "local", "exp")),
+    # These were chosen and measured after the model's last change.
+    "sites-6": Cluster(nodes=6, down=80, up=80, latency=35, step=250, layers=6),
+    "homes-5": Cluster(nodes=5, down=60, up=15, latency=15, step=300, layers=3),
+    "oceans-3": Cluster(nodes=3, down=150, up=150, latency=90, step=600, layers=12),
 }
+# Overlapped gossip with small messages, up to the latency at which its connections stay cold.
+CLIFF = Cluster(nodes=8, down=100, up=100, step=50, layers=1, methods=("exp-overlap",))
+CLIFFS = {f"cliff-{ms}": replace(CLIFF, latency=ms) for ms in (30, 40, 48, 55, 62, 70, 80, 95)}
+CLUSTERS = ORDINARY | CLIFFS

@@ -17,7 +17,7 @@ from typing import Any
 import loops
 import pandas
 import torch.distributed as dist
-from clusters import CLUSTERS, METHODS, Cluster
+from clusters import CLUSTERS, METHODS, ORDINARY, Cluster
 
 import consim
 
@@ -103,7 +103,7 @@ def summary(rows: pandas.DataFrame, way: str) -> Iterator[str]:
 def main() -> None:
     ways = {"scenario": as_scenario, "launch": under_launch}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--clusters", nargs="+", choices=CLUSTERS, default=list(CLUSTERS), metavar="NAME")
+    parser.add_argument("--clusters", nargs="+", choices=CLUSTERS, default=list(ORDINARY), metavar="NAME")
     parser.add_argument("--methods", nargs="+", choices=METHODS, default=METHODS, metavar="NAME")
     parser.add_argument("--only", choices=ways, help="scenarios take seconds, and launches minutes")
     options = parser.parse_args()

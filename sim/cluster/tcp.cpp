@@ -54,10 +54,11 @@ void TcpConnections::grow(Connection& one, const Id& id, base::Time head, const 
     sent += window;
   }
   one.time = std::min(std::max(one.time, head) + scaled(burst.round_trip, trips), base::kEndOfTime);
-  // With one more segment, a window that is halved once per burst reaches the burst's size, as real
-  // ones do. Otherwise it would approach that size from below, and stall forever.
+  // A window of twice the burst that is halved once is just at the edge, where real connections
+  // stall in some bursts and not in others. A segment more or less makes it every second one.
+  const double most = 2 * size + (trips > 0 ? kSegment : -kSegment);
   const double grown = std::min({one.window + (size + kSegment) * static_cast<double>(burst.count),
-                                 2 * (size + kSegment), kCeiling * burst.bytes_per_round_trip()});
+                                 most, kCeiling * burst.bytes_per_round_trip()});
   one.window = std::max(one.window, grown);
 }
 

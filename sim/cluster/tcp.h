@@ -10,9 +10,8 @@
 //   k·T − w·(2^k − 1)/R,     k = max(0, ⌈min(log₂(R·T/w), log₂(m/w + 1) − 1)⌉),
 //
 // and is then an ordinary transfer. Connections that share a port fill it together, so R is the
-// connection's share when it starts. The burst, and one segment for the library's own bytes, are
-// then added to w, up to twice their size and up to 1.5·R·T. While the connection is idle, Linux
-// halves w for each timeout of T + 200 ms, down to w₀.
+// connection's share when it starts. The burst then adds its size to w, up to about 2m and up to
+// 1.5·R·T. While the connection is idle, Linux halves w for each timeout of T + 200 ms, down to w₀.
 //
 //   TcpConnections tcp(cluster);
 //   const Duration stall = tcp.send(tcp.between(0, 1, step), arrival_of_first_byte, burst);
@@ -73,7 +72,7 @@ class TcpConnections {
       if (head - one.time > kTimeoutMargin / 2) cool(one, head - one.time, burst);
       one.time = head;
     }
-    if (one.window < 2 * (static_cast<double>(burst.size.count) + kSegment) &&
+    if (one.window < 2 * static_cast<double>(burst.size.count) - kSegment &&
         one.window < kCeiling * burst.bytes_per_round_trip())
       grow(one, id, head, burst);
     return std::max(one.time, head) - head;

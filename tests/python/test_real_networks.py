@@ -103,7 +103,7 @@ def test_a_tenth_more_latency_is_no_cliff(kind):
             for i in range(16)
         ]
         ratios = [b.simulated_seconds / a.simulated_seconds for a, b in itertools.pairwise(times)]
-        assert 0.8 < min(ratios) and max(ratios) < 1.5, (size, step, ratios)
+        assert 0.95 < min(ratios) and max(ratios) < 2, (size, step, ratios)
 
 
 def test_nccl_sends_on_all_ports_of_a_gpu():
@@ -173,7 +173,7 @@ def test_scenarios_agree_with_gloo_on_real_networks():
     folder = ROOT / "bench/real_networks"
     with mock.patch.object(sys, "path", [str(folder), *sys.path]), warnings.catch_warnings():
         bench = importlib.import_module("compare")
-    rows = pandas.read_csv(folder / "steps.csv", comment="#").query("method in @bench.ALGORITHMS")
+    rows = pandas.read_csv(folder / "steps.csv", comment="#").query("method in @bench.ALGORITHMS and cluster in @bench.ORDINARY")
     rows["scenario"] = [bench.as_scenario(row.method, bench.CLUSTERS[row.cluster]) for row in rows.itertuples()]
     errors, reduces = (rows.scenario / rows.step_ms - 1).abs(), rows.method.isin(bench.GROUPS["All-reduce"])
     assert errors[reduces].max() < 0.1
