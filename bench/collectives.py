@@ -39,14 +39,14 @@ def nccl(rows: pandas.DataFrame) -> pandas.DataFrame:
     return pandas.concat(found).sort_index()
 
 
-def one_step(kind: str, nodes: int, size: int, network: dict[str, Any]) -> float:
+def one_step(kind: str, nodes: int, size: int, network: dict[str, Any], steps: int = 1) -> float:
     """Returns the seconds in which each node sends to the next ("dsgd"), or those of an "allreduce"."""
     scenario = {
         "topology": {"family": "one_peer_exponential", "nodes": nodes},  # its first round has the distance 1
         "workload": {"dataset": "quadratic", "dimension": 1},
         "algorithm": {"kind": kind},
-        "cluster": {"step_time": "1 us", "message_size": f"{size} B", "network": network},
-        "run": {"steps": 1, "timing_only": True},
+        "cluster": {"step_time": "1 us", "message_size": f"{size} B", "network": network | {"bucket": "0 B"}},
+        "run": {"steps": steps, "timing_only": True},
     }
     return float(consim.run(scenario).simulated_seconds) - 1e-6
 
@@ -69,7 +69,8 @@ def gloo(rows: pandas.DataFrame) -> pandas.DataFrame:
 
     def seconds(row: dict[str, Any]) -> float:
         network = {"latency": f"{row['delay_ms']} ms", "bandwidth": f"{row['gbit_s']} Gbit/s", "collective": "gloo"}
-        return one_step("allreduce", row["nodes"], row["bytes"], network)
+        first, both = (one_step("allreduce", row["nodes"], row["bytes"], network, steps) for steps in (1, 2))
+        return both - first  # the first step opens the connections
 
     return rows.assign(ratio=[seconds(row) for row in rows.to_dict("records")] / rows.seconds)
 

@@ -37,6 +37,11 @@ class ModelLearner : public sim::Learner {
   base::BleuCounts compare_translations(std::int64_t part,
                                         std::span<const std::int64_t> tokens) const;
 
+  /// Returns the size of the model's registered buffers, which DDP broadcasts.
+  virtual std::int64_t buffer_bytes() const {
+    return layout().buffers * std::int64_t{sizeof(float)};
+  }
+
   /// A training batch that has been read to find its compute time (run/assembly/batch_times.h).
   struct ReadBatch {
     std::int64_t shape;                   ///< a key that is equal for batches of equal shapes

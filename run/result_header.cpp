@@ -156,9 +156,10 @@ std::int64_t average_nanoseconds(const sim::Cluster& cluster) {
                     cluster.nodes > scenarios::kMaxFlowNodes)
                ? -1
                : average_nanoseconds(in_step(cluster, 0));
-  return (cluster.server_bandwidth ? server_cost(cluster, size)
-                                   : all_reduce_cost(cluster, cluster.all_reduce, size))
-      .duration.count();
+  const sim::CollectiveCost cost = cluster.server_bandwidth
+                                       ? server_cost(cluster, size)
+                                       : all_reduce_cost(cluster, cluster.all_reduce, size);
+  return (cost.duration + slow_start_of(cluster, cost.stream)).count();  // on new connections
 }
 
 record::ResultHeader basic_header(const Scenario& scenario) {

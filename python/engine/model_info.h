@@ -50,6 +50,7 @@ struct ModelInfo {
   // The rounds.
   std::vector<int> buffer_owners;  ///< the sim::StateOwner of each of `buffers`
   bool has_round_hooks = false;
+  std::int64_t buffer_bytes = 0;  ///< size of the registered buffers, without other state
 };
 
 /// Binds ModelInfo, and the Rounds that Python gets in return.

@@ -471,6 +471,11 @@ std::vector<std::string> PythonLearner::notes() const {
   return nb::cast<std::vector<std::string>>(runner_.attr("notes")());
 }
 
+// A built-in model takes the same time as in the native build, which has no counters of batches.
+std::int64_t PythonLearner::buffer_bytes() const {
+  return is_custom(config()) ? info_.buffer_bytes : ModelLearner::buffer_bytes();
+}
+
 sim::StepWork PythonLearner::work() const {
   std::vector<std::int64_t> samples(static_cast<std::size_t>(batch_size()));
   this->samples().batch({0, 0}, samples);

@@ -48,6 +48,7 @@ class PythonLearner final : public models::ModelLearner {
   bool reads_in_order() const override { return info_.reads_in_order; }
   std::int64_t worker_rows(int workers) const override;
   sim::StepWork work() const override;
+  std::int64_t buffer_bytes() const override;
   bool has_varying_shapes() const override;
   void rehearse(const std::function<void()>& reads) const override;
   ReadBatch read_batch(sim::BatchPlace place) const override;

@@ -327,15 +327,15 @@ Machine make_machine(const Scenario& scenario, Task task) {
     work.operators.push_back(std::move(one));
   const auto size = static_cast<std::int64_t>(sim::size_of(layout.scalar));
   sim::Cluster cluster = make_cluster(scenario, work, {layout.dimension * size});
+  const auto* of_samples = dynamic_cast<const models::ModelLearner*>(task.learner.get());
   if (!scenario.cluster.message_size) {  // otherwise the scenario describes another model
     for (const sim::ParameterBlock& block : layout.blocks)
       cluster.tensors.push_back({block.size * size});
-    cluster.buffer_size = {layout.buffers * size};
+    cluster.buffer_size = {of_samples != nullptr ? of_samples->buffer_bytes() : 0};
   }
   const std::int64_t steps =
       task.has_one_batch ? *steps_per_epoch(scenario) : task.learner->steps_per_epoch();
   std::vector<std::int64_t> batches = task.learner->batches_per_epoch();
-  const auto* of_samples = dynamic_cast<const models::ModelLearner*>(task.learner.get());
   const std::size_t update_operators = work.operators.size() - gradient_operators;
   return {.learner = std::move(task.learner),
           .data_note = std::move(task.note),

@@ -31,6 +31,7 @@ double payload_share(const NetworkConfig& network) {
 NetworkConfig as_used(NetworkConfig network) {
   const double share = payload_share(network);
   if (!network.window) network.window = uses_tcp(network) ? sim::kTcpWindow : base::Bytes{};
+  if (network.tcp.headers == true) network.bandwidth = outer_link(network).bandwidth;
   for (auto* rate : {&network.bandwidth, &network.server_bandwidth})
     if (*rate) (*rate)->bytes_per_second *= share;
   for (auto* rates : {&network.port, &network.upload})
@@ -134,7 +135,13 @@ bool may_fill_window(const sim::Cluster& cluster) {
 std::shared_ptr<const sim::ClientSpeeds> client_speeds(const scenarios::Scenario& scenario) {
   const auto& given = scenario.cluster.client_speeds;
   const NetworkConfig& network = scenario.cluster.network;
-  if (!given && !network.has_links_to_server()) return nullptr;
+  const auto is_low = [&](base::Bandwidth rate) { return rate < outer_link(network).bandwidth; };
+  const auto limits_any = [&](const auto& rates) {
+    return rates && std::ranges::any_of(*rates, is_low);
+  };
+  const bool has_limits =
+      network.server_bandwidth && (limits_any(network.port) || limits_any(network.upload));
+  if (!given && !has_limits) return nullptr;
   const int count = clients(scenario);
   sim::ClientSpeeds speeds =
       given ? draw_speeds(given->merged(), count, scenario.seed) : sim::ClientSpeeds{};

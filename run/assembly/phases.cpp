@@ -15,6 +15,8 @@
 #include "scenarios/config/scenario.h"
 #include "scenarios/schema/contradictions.h"
 #include "sim/cluster/network_cost.h"
+#include "sim/cluster/resends.h"
+#include "sim/cluster/tcp.h"
 #include "topologies/spectrum.h"
 
 namespace consim::run {
@@ -117,6 +119,18 @@ std::vector<topologies::MixingMatrix> representative_rounds(const topologies::To
   return rounds;
 }
 
+// Each of a graph's `period` rounds has its own connections, which stall once in a step. They are
+// idle during the computation, and during the other rounds.
+double rounds_in(base::Duration time, const sim::Cluster& cluster, double each, double period,
+                 base::Bytes message) {
+  const base::Duration step = std::ranges::max(cluster.step_time);
+  const double stall =
+      base::seconds(slow_start_of(cluster, ring_stream(cluster, cluster.all_reduce, 1, message),
+                                  period == 1 ? step : sim::scaled(step + time, period)));
+  return std::max(base::seconds(time) / (each + stall),
+                  (base::seconds(time) - period * stall) / each);
+}
+
 // Returns ⌊budget / cost of a round⌋, or 0 if the budget doesn't cover one round. `messages` has
 // one size per exchange of a step.
 std::uint32_t rounds_within(const sim::RoundBudget& budget, const sim::Cluster& cluster,
@@ -132,8 +146,9 @@ std::uint32_t rounds_within(const sim::RoundBudget& budget, const sim::Cluster& 
   }
   if ((budget.bytes ? bytes : seconds) == 0) return static_cast<std::uint32_t>(kMaxBudgetRounds);
   const auto period = static_cast<double>(rounds.size());
-  const double possible = budget.bytes ? static_cast<double>(budget.bytes->count) / (bytes / period)
-                                       : base::seconds(*budget.time) / (seconds / period);
+  const double possible =
+      budget.bytes ? static_cast<double>(budget.bytes->count) / (bytes / period)
+                   : rounds_in(*budget.time, cluster, seconds / period, period, messages.front());
   return static_cast<std::uint32_t>(std::min(std::floor(possible * (1 + kTie)), kMaxBudgetRounds));
 }
 

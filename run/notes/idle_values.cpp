@@ -115,14 +115,10 @@ class IdleValues {
     const NetworkConfig& network = scenario_.cluster.network;
     const sim::Cluster& cluster = parts_.machine.cluster;
     const std::string table = "cluster.network.";
-    if (network.upload && network.server_bandwidth) {
-      const auto is_lower = [&](base::Bandwidth rate) {
-        return rate < outer_link(network).bandwidth;
-      };
-      add(table,
-          {{"upload",
-            !scenario_.cluster.client_speeds && std::ranges::none_of(*network.upload, is_lower)}},
-          "it isn't below the bandwidth");
+    if (network.has_links_to_server()) {
+      if (!cluster.speeds)
+        add(table, {{"port", network.port.has_value()}, {"upload", network.upload.has_value()}},
+            "it isn't below the bandwidth");
     } else if (network.upload) {
       NetworkConfig symmetric = network;
       symmetric.upload.reset();

@@ -310,7 +310,10 @@ class ClusterFit {
     const Scenario scenario = scenario_of(row, x);
     Assembly& parts = parts_.at(row.overrides);
     Machine& machine = parts.machine;
-    machine.cluster = make_cluster(scenario, machine.work, machine.cluster.message_size);
+    const sim::Cluster before = std::exchange(
+        machine.cluster, make_cluster(scenario, machine.work, machine.cluster.message_size));
+    machine.cluster.tensors = before.tensors;
+    machine.cluster.buffer_size = before.buffer_size;
     machine.cluster.client = parts.rounds->config().client;
     check_durations(scenario, parts);
     if (!measured_.are_all_reduces) return mean_step_seconds(parts);

@@ -5,8 +5,8 @@
 namespace consim::sim {
 
 LinkSchedule::LinkSchedule(const Cluster& cluster)
-    : free_at_(2 * std::max(cluster.fabric.cables.size(), static_cast<std::size_t>(cluster.nodes)),
-               base::kStart) {
+    : channels_(2 *
+                std::max(cluster.fabric.cables.size(), static_cast<std::size_t>(cluster.nodes))) {
   if (cluster.link.sharing == Sharing::kFlows) routes_.emplace(cluster.fabric);
 }
 
@@ -28,16 +28,19 @@ LinkLoads LinkSchedule::loads(const Cluster& group, const GroupCost& cost) {
 }
 
 void LinkSchedule::reserve(const LinkLoads& loads, base::Time start) {
-  for (const auto& [channel, load] : loads) {
-    base::Time& free = free_at_[static_cast<std::size_t>(channel)];
-    free = std::min(std::max(free, start) + load, base::kEndOfTime);
+  for (const auto& [number, load] : loads) {
+    Channel& channel = channels_[static_cast<std::size_t>(number)];
+    channel.free_at = std::min(std::max(channel.free_at, start) + load, base::kEndOfTime);
+    std::erase_if(channel.ends, [&](base::Time end) { return end <= start; });
+    channel.ends.push_back(start);
+    channel.ends.back() = channel.end_of(load, start);
   }
 }
 
-base::Time LinkSchedule::free_at(const LinkLoads& loads) const {
-  base::Time last = base::kStart;
-  for (const auto& [channel, load] : loads)
-    if (load.count() > 0) last = std::max(last, free_at_[static_cast<std::size_t>(channel)]);
+base::Time LinkSchedule::end_of(const LinkLoads& loads, base::Time start) const {
+  base::Time last = start;
+  for (const auto& [number, load] : loads)
+    last = std::max(last, channels_[static_cast<std::size_t>(number)].end_of(load, start));
   return last;
 }
 

@@ -6,12 +6,13 @@
 //
 // LinkSchedule does this across groups. Collectives that are reserved together get the same end on
 // a common link, as with fair sharing. So eight groups that each all-reduce one shard through a
-// server's port take as long as one all-reduce of it all.
+// server's port take as long as one all-reduce of it all. A collective gets at least an equal share
+// of a link, so a small one doesn't wait for a large one.
 //
 //   LinkSchedule links(cluster);
 //   const LinkLoads loads = links.loads(subcluster(cluster, members), cost);
 //   links.reserve(loads, start);
-//   const Time end = std::max(start + cost.duration, links.free_at(loads));
+//   const Time end = std::max(start + cost.duration, links.end_of(loads, start));
 #pragma once
 
 #include <algorithm>
@@ -34,12 +35,20 @@ class LinkSchedule {
   /// Returns no loads with Sharing::kNone.
   LinkLoads loads(const Cluster& group, const GroupCost& cost);
   void reserve(const LinkLoads& loads, base::Time start);
-  /// Returns when these channels have carried everything that was reserved.
-  base::Time free_at(const LinkLoads& loads) const;
+  /// Returns when the channels have carried these loads, which must have been reserved.
+  base::Time end_of(const LinkLoads& loads, base::Time start) const;
 
  private:
+  struct Channel {
+    base::Time free_at = base::kStart;
+    std::vector<base::Time> ends = {};  ///< of the loads that it carries
+    base::Time end_of(base::Duration load, base::Time start) const {
+      return std::min(free_at, start + times(std::ssize(ends), load));
+    }
+  };
+
   std::optional<Routes> routes_;
-  std::vector<base::Time> free_at_;  ///< by channel
+  std::vector<Channel> channels_;
 };
 
 /// The collectives of one group, which start in order. A group of gloo has two threads, so two are

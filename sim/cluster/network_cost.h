@@ -27,8 +27,9 @@ namespace consim::sim {
 double round_seconds(const LinkModel& link, double busiest, base::Bytes message);
 
 /// Returns the duration of a round in which each node sends to the nodes that mix it in under `w`.
-/// Exact for every kind of sharing, for durations up to 36 years. With kNic, M messages take O(M
-/// log M). With a store or NCCL's sends, it is exact if all nodes are alike.
+/// Exact for every kind of sharing, for durations up to 36 years, but without slow start. With
+/// kNic, M messages take O(M log M). With a store or NCCL's sends, it is exact if all nodes are
+/// alike.
 double round_seconds(const Cluster& cluster, const topologies::MixingMatrix& w,
                      base::Bytes message);
 

@@ -44,9 +44,10 @@ void ServerTransfers::start(ServerTransfer& one, const TcpConnections::Id& conne
   one.latency += cluster_.link.overhead + latency;
   one.transfer = base::transfer_time(size_, rate);
   if (!tcp_.any()) return;
-  const base::Bandwidth server = cluster_.server_bandwidth.value();
-  one.stall = tcp_.send(connection, one.begin + one.latency,
-                        {size_, std::min(rate, server), 2 * latency, 1, server, server});
+  const base::Bandwidth share{cluster_.server_bandwidth.value().bytes_per_second /
+                              static_cast<double>(members_.count(step_))};  // as in server_cost
+  one.stall =
+      tcp_.send(connection, one.begin + one.latency, {size_, std::min(rate, share), 2 * latency});
 }
 
 const ServerTransfer& ServerTransfers::upload(base::NodeId node, std::uint32_t step,

@@ -2,6 +2,7 @@
 
 #include <bit>
 #include <cmath>
+#include <ranges>
 
 #include "sim/cluster/resends.h"
 
@@ -60,6 +61,19 @@ void TcpConnections::grow(Connection& one, const Id& id, base::Time head, const 
   const double grown = std::min({one.window + (size + kSegment) * static_cast<double>(burst.count),
                                  most, kCeiling * burst.bytes_per_round_trip()});
   one.window = std::max(one.window, grown);
+}
+
+base::Duration slow_start_of(const Cluster& cluster, const Stream& stream,
+                             std::optional<base::Duration> idle) {
+  TcpConnections tcp(cluster);
+  const auto nodes = std::views::iota(0, cluster.nodes) | std::ranges::to<std::vector>();
+  const auto stall_at = [&](base::Time time) {
+    return tcp.send(stream, nodes, 0, {time, time}).value_or(Delay{}).duration;
+  };
+  if (!idle) return stall_at(base::kStart);
+  base::Time time = base::kStart;
+  for (int burst = 0; burst < 2; ++burst) time += stall_at(time);  // the window is then full
+  return stall_at(time + std::min(*idle, base::kMaxModeledDuration));
 }
 
 }  // namespace consim::sim

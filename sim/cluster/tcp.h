@@ -19,7 +19,8 @@
 //
 // Source: RFC 5681, RFC 6928, and tcp_cwnd_restart in Linux. The factor 1.5 and kTcpWindow are
 // fitted (docs/validation.md). Packet loss in full queues isn't modeled. Complexity:
-// O(log(connections of the sender)) per burst, and 80 bytes per node with up to two connections.
+// O(log c) per burst and O(c) per new connection, where the sender has c warm ones, and 80 bytes
+// per node with up to two connections.
 #pragma once
 
 #include <algorithm>
@@ -156,5 +157,10 @@ class TcpConnections {
   const Cluster& cluster_;
   std::vector<Host> hosts_;
 };
+
+/// Returns the delay by slow start of a stream among all nodes, whose connection has been idle for
+/// this long after a busy time. Without `idle`, the connection is new.
+base::Duration slow_start_of(const Cluster& cluster, const Stream& stream,
+                             std::optional<base::Duration> idle = {});
 
 }  // namespace consim::sim

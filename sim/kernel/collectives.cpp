@@ -8,6 +8,7 @@
 #include "sim/cluster/client_speeds.h"
 #include "sim/cluster/ddp.h"
 #include "sim/cluster/network_cost.h"
+#include "sim/cluster/resends.h"
 
 namespace consim::sim {
 namespace {
@@ -15,6 +16,11 @@ namespace {
 bool is_group(std::span<const NodeId> group, int nodes) {
   return group.front() >= 0 && group.back() < nodes &&
          std::ranges::adjacent_find(group, std::greater_equal()) == group.end();
+}
+
+base::Duration time_of_batch(const Cluster& cluster, NodeId node, std::uint32_t step) {
+  const auto place = cluster.step_time.size() == 1 ? 0 : static_cast<std::size_t>(node);
+  return scaled(cluster.step_time[place], cluster.batch_factor(node, step));
 }
 
 }  // namespace
@@ -192,9 +198,14 @@ CollectiveCost Collectives::cost_of(const Open& collective) {
   const AllReduce kind = averages ? cluster_.all_reduce : AllReduce::kRecursiveDoubling;
   const base::Bytes size = averages ? sizes_.of(what.variables, what.parts) : what.size;
   const bool is_early = averages && (what.variables & sizes_.early) == what.variables;
+  base::Duration longest_step{};  // whose backward pass hides the buckets, if the batches differ
+  if (is_early && cluster_.batch_factor)
+    for (const NodeId node : members_.at(what.tag.step))
+      longest_step = std::max(longest_step, time_of_batch(cluster_, node, what.tag.step));
   const auto among = [&](const std::vector<NodeId>& nodes) {
-    const Cluster some = cluster_.speeds ? subcluster(in_step(cluster_, what.tag.step), nodes)
-                                         : subcluster(cluster_, nodes);
+    Cluster some = cluster_.speeds ? subcluster(in_step(cluster_, what.tag.step), nodes)
+                                   : subcluster(cluster_, nodes);
+    if (longest_step.count() > 0) some.step_time = {longest_step};
     CollectiveCost cost =
         averages ? average_cost(some, what, collective.joined) : all_reduce_cost(some, kind, size);
     if (has_client_links(cluster_)) cost.breakdown.traffic.clear();  // the run has no fabric
@@ -209,7 +220,8 @@ CollectiveCost Collectives::cost_of(const Open& collective) {
   if (cluster_.speeds && cluster_.client) return among(members_.at(what.tag.step));
   const std::int64_t since = members_.last_change(what.tag.step);
   const base::Bytes gathered = averages ? gathered_size(what, collective.joined) : base::Bytes{};
-  const auto [known, is_new] = costs_.try_emplace({kind, is_early, size, gathered, since});
+  const auto [known, is_new] =
+      costs_.try_emplace({kind, is_early, size, gathered, since, longest_step});
   if (is_new) known->second = among(members_.at(what.tag.step));
   return known->second;
 }

@@ -134,7 +134,8 @@ class Collectives {
   std::vector<Delay> delays_;
   std::vector<base::Time> free_at_;  ///< by node: the end of its last collective
   /// Cached costs of collectives among all members.
-  std::map<std::tuple<AllReduce, bool, base::Bytes, base::Bytes, std::int64_t>, CollectiveCost>
+  std::map<std::tuple<AllReduce, bool, base::Bytes, base::Bytes, std::int64_t, base::Duration>,
+           CollectiveCost>
       costs_;
   ServerTransfers* server_;
   TcpConnections& tcp_;

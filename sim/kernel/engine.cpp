@@ -138,7 +138,9 @@ bool Engine::reaches_offline_node(const Event& event) const {
 }
 
 void Engine::handle(const Event& event) {
-  if (event.event_class == EventClass::kComputeDone && is_discarded(event)) {
+  if ((event.event_class == EventClass::kComputeDone && is_discarded(event)) ||
+      (event.event_class == EventClass::kWakeUp &&
+       canceled_.erase({event.target, event.tag.step}) > 0)) {
     if (path_ != nullptr) path_->drops(event);
     return;
   }

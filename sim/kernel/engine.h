@@ -62,7 +62,9 @@
 #include <limits>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "base/hash.h"
@@ -149,6 +151,8 @@ class Engine final : private Driver {
   /// Starts a message whose receiver is ready. Returns true if its sender is done before it
   /// arrives, because TCP's buffer takes its end. The sender then gets ComputeDone{timer}.
   bool transfer(NodeId from, NodeId to, Tag tag, base::Bytes size, const Matched& how);
+  /// Withdraws such a timer, which must be pending.
+  void cancel(NodeId node, std::uint32_t timer) { canceled_.emplace(node, timer); }
   /// Returns the latency of the route between two nodes.
   base::Duration latency(NodeId from, NodeId to);
   /// Runs a collective once it is `earliest` and all nodes are online, and returns its end. Each
@@ -353,6 +357,8 @@ class Engine final : private Driver {
   /// By node, or empty: the messages with lower sequence numbers are already in the traffic.
   std::vector<std::uint32_t> counted_before_;
   base::Hash64 event_hash_;
+
+  std::set<std::pair<NodeId, std::uint32_t>> canceled_;
 
   Outbox outbox_;
   Decided decided_;

@@ -174,12 +174,15 @@ void Replay::start(const Message& message) {
   const base::Duration lead = std::min(engine_.now() - posted, engine_.latency(from, send.to));
   if (engine_.transfer(from, send.to, {step, send.request}, send.size,
                        {send.library, lead, notice, kFirstSendTimer + send.request}))
-    buffered_.emplace(from, send.request);
+    buffered_[{from, send.request}] = false;
 }
 
 void Replay::has_arrived(NodeId receiver, NodeId sender, Request request) {
   complete(receiver, receives_.extract({sender, request}).mapped());
-  if (buffered_.erase({sender, request}) == 0) complete(sender, request);
+  // A timer is late if the message's share of the port has grown.
+  const auto timer = buffered_.extract({sender, request});
+  if (timer && !timer.mapped()) engine_.cancel(sender, kFirstSendTimer + request);
+  if (!timer || !timer.mapped()) complete(sender, request);
   if (const auto own = sending_.find({sender, receiver});
       own != sending_.end() && own->second == request)
     sending_.erase(own);
@@ -285,7 +288,7 @@ void Replay::run(Starting& collective) {
     left.stream.busy += stall->duration;
     left.breakdown.delays.push_back(*stall);
   }
-  left.duration = std::max(left.duration, links_.free_at(left.loads) - start);
+  left.duration = std::max(left.duration, links_.end_of(left.loads, start) - start);
   left.duration = queue->add(start, left.duration, left.stream.busy) - start;
   group.busy[left.kind] += left.duration;
   const base::Duration past =
@@ -361,8 +364,9 @@ void Replay::on(NodeId node, const Payload& event, Outbox&) {
     complete(node, collective->tag.round);
   } else if (const std::uint32_t step = std::get<ComputeDone>(event).step; step >= kFirstTimer) {
     if (path_ != nullptr) path_->skips_timer();
-    if (step >= kFirstSendTimer) return complete(node, step - kFirstSendTimer);
-    match(node, node, static_cast<int>(step - kFirstTimer));
+    if (step < kFirstSendTimer) return match(node, node, static_cast<int>(step - kFirstTimer));
+    buffered_.at({node, step - kFirstSendTimer}) = true;
+    complete(node, step - kFirstSendTimer);
   } else {
     if (path_ != nullptr) path_->keep_for(node);
     ready_.push_back(node);

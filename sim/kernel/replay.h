@@ -246,7 +246,8 @@ class Replay final : private Algorithm, private Observer {
   std::map<std::pair<NodeId, NodeId>, Request> sending_;  ///< the last matched send of a connection
   /// The messages whose notices follow another one, by its sender and its request.
   std::multimap<std::pair<NodeId, Request>, Message> unnoticed_;
-  std::set<std::pair<NodeId, Request>> buffered_;  ///< sends under way that a timer completes
+  /// The sends under way that have a timer, and whether it has completed them.
+  std::map<std::pair<NodeId, Request>, bool> buffered_;
   std::vector<Group> groups_;
   LinkSchedule links_;
   std::set<std::size_t> full_groups_;  ///< whose members have all posted their next collective

@@ -17,9 +17,10 @@ import program
 from test_clock_properties import COLLECTIVES, FABRICS, toml
 from test_json import valid
 
+NETWORK = {"latency": "5 ms", "bandwidth": "1 GB/s", "tcp": {"enabled": False}, "window": "0 B"}
 RING = {
     "topology": {"family": "ring", "nodes": 8},
-    "cluster": {"step_time": "10 ms", "message_size": "1 MB", "network": {"latency": "5 ms", "bandwidth": "1 GB/s"}},
+    "cluster": {"step_time": "10 ms", "message_size": "1 MB", "network": NETWORK},
     "workload": {"dataset": "quadratic", "dimension": 16, "heterogeneity": 1.0},
     "optimizer": {"momentum": 0.5, "learning_rate": {"peak": 0.1, "decay_at": [0.5]}},
     "run": {"steps": 40},

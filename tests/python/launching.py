@@ -12,7 +12,8 @@ import consim
 
 PROGRAMS = pathlib.Path(__file__).with_name("launched")
 LATENCY, BANDWIDTH, STEP = 1e-3, 1e6, 0.03
-CLUSTER = {"step_time": "30 ms", "network": {"latency": "1 ms", "bandwidth": "1 MB/s"}}
+NO_TCP = {"tcp": {"enabled": False}}  # for closed forms; test_launch_networks.py covers TCP
+CLUSTER = {"step_time": "30 ms", "network": {"latency": "1 ms", "bandwidth": "1 MB/s", **NO_TCP}}
 
 
 def launch(body, nodes=4, cluster=CLUSTER, **keys):

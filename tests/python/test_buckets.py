@@ -11,9 +11,10 @@ import consim
 
 PAGE = (pathlib.Path(__file__).resolve().parents[2] / "docs" / "time-and-order.md").read_text()
 STEPS = 6
+NETWORK = {"latency": "0 s", "bandwidth": "1 GB/s", "tcp": {"headers": False}}
 SCENARIO = {
     "topology": {"family": "ring", "nodes": 4, "mixing": "lazy_metropolis"},
-    "cluster": {"step_time": "90 ms", "message_size": "4 MB", "network": {"latency": "0 s", "bandwidth": "1 GB/s"}},
+    "cluster": {"step_time": "90 ms", "message_size": "4 MB", "network": NETWORK},
     "workload": {"dataset": "quadratic", "heterogeneity": 1.0},
     "run": {"steps": STEPS},
 }

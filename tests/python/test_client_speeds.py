@@ -30,7 +30,7 @@ PEERS: Scenario = {
     "cluster": {"clients": CLIENTS, "message_size": "1 MB", "client_speeds": LISTS},
     "run": {"rounds": ROUNDS, "timing_only": True},
 }
-SERVER = changed(PEERS, {"cluster.network.server_bandwidth": "1 GB/s"})
+SERVER = changed(PEERS, {"cluster.network.server_bandwidth": "1 GB/s", "cluster.network.tcp.enabled": False})
 RING = {"cluster.network.collective": "ring"}  # whose messages have no costs of a library
 TRAINING = {"run.timing_only": False}
 SPEEDS = "cluster.client_speeds"

@@ -253,7 +253,7 @@ class Traffic(unittest.TestCase):
 
     def test_a_server_moves_two_models_per_client_over_the_slower_link(self) -> None:
         for bandwidth, transfer in (("2 GB/s", 16 / 2000), ("100 GB/s", 1 / 1000)):
-            last = self.timed(server_bandwidth=bandwidth).steps.iloc[-1]
+            last = self.timed(server_bandwidth=bandwidth, tcp={"enabled": False}).steps.iloc[-1]
             self.assertEqual(last.bytes_sent, self.AVERAGES * 2 * 16 * 10**6)
             self.assertAlmostEqual(last.simulated_time, 0.5 + self.AVERAGES * 2 * (0.002 + transfer), places=9)
 

@@ -116,6 +116,7 @@ class DivShare(unittest.TestCase):
         for sharing, nodes, copies in (("none", 8, 3), ("nic", 8, 3), ("flows", 2, 1)):
             for bandwidth, per_step in (("25 MB/s", 0.25e6), ("1 GB/s", copies * 1e6)):
                 keys = {"cluster.network.sharing": sharing, "cluster.network.bandwidth": bandwidth}
+                keys["cluster.network.tcp.enabled"] = False
                 result = consim.run(quadratic(DIVSHARE, {**COMPLETE, "nodes": nodes}, 200, cluster=SLOW), set=keys)
                 self.assertEqual(result.simulated_seconds, 2)
                 # A node may have begun one more step, and with it one more fragment.

@@ -55,6 +55,7 @@ EXCEPTIONS = {
     r"cluster\.device\.(memory|compute_capability)": "only launched scripts read them; see test_launch_machine.py",
     r"cluster\.device\.(product_(efficiency|overlap)|attention_efficiency|host_bandwidth)": "see test_launch_clock.py",
     r"cluster\.network\.(servers|nccl)\..*": "see test_launch_clock.py",
+    r"cluster\.network\.tcp\..*": "see test_real_networks.py",
     r"cluster\.network\.links\..*": "see test_suggested_keys.py of apps",
     r"cluster\.network\.transport\..*": "see test_measured_collectives.py, and test_collective_times.py of apps",
     r"cluster\.client_state\.attributes": "it needs a model that has some; see test_client_state.py",

@@ -7,6 +7,7 @@ import warnings
 import torch
 import torch.distributed as dist
 from environment import launches
+from launching import NO_TCP
 from numpy.testing import assert_allclose
 from torch import nn
 from torch.nn import functional as F
@@ -179,7 +180,7 @@ class HostAndDevice(unittest.TestCase):
 
 @launches
 class Nccl(unittest.TestCase):
-    SLOW = {"latency": "10 us", "bandwidth": "100 MB/s"}
+    SLOW = {"latency": "10 us", "bandwidth": "100 MB/s", **NO_TCP}
 
     def test_it_pipelines_broadcast_and_reduce_and_gloo_does_not(self):
         def body():
@@ -293,7 +294,7 @@ class Nccl(unittest.TestCase):
             return [timed(lambda: step(False)), timed(lambda: step(True)), message[0].item()]
 
         # The product takes 2 s, and the all-reduce 1 s.
-        network = {"latency": "1 us", "bandwidth": "1 MB/s"}
+        network = {"latency": "1 us", "bandwidth": "1 MB/s", **NO_TCP}
         assert_allclose(value(body, 2, device=ARITHMETIC, network=network), [2, 3, 4], **CLOSE)
         assert_allclose(value(body, 2, "gloo", device=ARITHMETIC, network=network), [3, 3, 4], **CLOSE)
 
@@ -320,7 +321,7 @@ class Nccl(unittest.TestCase):
                 step(multiply, lambda: time.sleep(5), lambda: on_side(reduce)),
             ]
 
-        network = {"latency": "1 us", "bandwidth": "1 MB/s"}
+        network = {"latency": "1 us", "bandwidth": "1 MB/s", **NO_TCP}
         assert_allclose(value(body, 2, device=ARITHMETIC, network=network), [1 + 1, 1 + 2, 2 + 5 + 1], **CLOSE)
 
     def test_kernels_that_overtake_the_communication_of_their_stream_are_noted(self):

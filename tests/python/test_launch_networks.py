@@ -68,6 +68,13 @@ class TestGloo:
         assert seconds_of(action, FAR, nodes=2) == pytest.approx([0.05, 0.1], **CLOSE)
         assert seconds_of(action, FAR | {"tcp": {"enabled": False}}, nodes=2) == pytest.approx([0.1, 0.1], **CLOSE)
 
+    def test_a_send_ends_with_its_arrival_at_the_latest(self):
+        def action(rank):
+            tensors = {1: torch.zeros(1), 2: torch.zeros(1), 3: megabyte()}
+            return [dist.irecv(tensors[rank], 0)] if rank else [dist.isend(one, to) for to, one in tensors.items()]
+
+        assert seconds_of(action, NEAR)[0] == pytest.approx(1, **CLOSE)
+
     def test_ddp_takes_the_time_of_its_scenario(self):
         """The two differ in when a bucket is ready, by less than a step's compute time of 10 ms in over a second."""
 
@@ -87,6 +94,7 @@ class TestGloo:
         data = torch.zeros(64, 300), torch.zeros(64, dtype=torch.long)
         keys = {"topology": {"family": "ring", "nodes": 4}, "cluster": cluster, "algorithm": {"kind": "allreduce"}}
         keys |= {"workload": {"batch_size": 4}, "run": {"steps": 6, "timing_only": True}}
-        result = consim.run(keys, model=model(), train=data, test=data, set={"cluster.network.collective": "gloo"})
+        gloo = {"cluster.network.collective": "gloo"}
+        result = consim.run(keys, model=model(), loss=nn.CrossEntropyLoss(), train=data, test=data, set=gloo)
         expected = result.steps.simulated_time.diff().iloc[-1]
         assert returned(body, cluster=cluster)[0] == pytest.approx(expected, abs=0.01)

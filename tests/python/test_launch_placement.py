@@ -185,7 +185,7 @@ class Collectives(unittest.TestCase):
             pending = dist.all_reduce(large, async_op=True)
             return timed(lambda: dist.all_reduce(small)), timed(pending.wait)
 
-        cluster = {**STEPS, "network": {"latency": "1 us", "bandwidth": "1 MB/s"}}
+        cluster = {**STEPS, "network": {"latency": "1 us", "bandwidth": "1 MB/s", "tcp": {"enabled": False}}}
         on_gpu, on_host = value(body, cluster, 2, "cpu:gloo,cuda:nccl")
         self.assertLess(on_gpu, 1e-3)
         assert_allclose(on_gpu + on_host, 1, rtol=1e-3)  # a megabyte, besides microseconds of latency

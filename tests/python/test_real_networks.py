@@ -53,6 +53,7 @@ def last_step(*args, **keys):
         ({"bandwidth": "1 MB/s", "link": "infiniband-edr"}, 1),
         ({"bandwidth": "1 MB/s", "link": "wan"}, 1 / PAYLOAD),
         ({"link": "wan"}, 1 / 12.5),
+        ({"link": "wan", "tcp": {"headers": True}}, 1 / 12.5 / PAYLOAD),
         ({"upload": "1 MB/s"}, 1 / PAYLOAD),
         ({"sharing": "flows", "fabric": {"kind": "regions", "bandwidth": [["1 MB/s"]]}}, 1 / PAYLOAD),
     ],
@@ -69,11 +70,11 @@ def test_the_send_buffer_limits_a_fast_and_long_link(sharing):
 
 
 @pytest.mark.parametrize("collective", ["gloo", "nccl"])
-@pytest.mark.parametrize("kind", ["dsgd", "allreduce", "ad_psgd"])
+@pytest.mark.parametrize("kind", ["dsgd", "allreduce", "local_sgd"])
 def test_a_long_step_cools_the_connections_unless_the_hosts_are_tuned(collective, kind):
     def seconds(**tcp):
         network = FAR | {"collective": collective, "tcp": tcp}
-        return consim.run(scenario(network, kind, step="5 s", size="8 MB")).simulated_seconds
+        return consim.run(scenario(network, kind, step="5 s", size="1 MB")).simulated_seconds
 
     assert seconds() > seconds(slow_start_after_idle=False) > seconds(enabled=False)
 
@@ -88,8 +89,8 @@ def test_a_cold_message_pays_its_doublings():
 def test_explain_names_slow_start_and_its_remedy():
     gossip = scenario(FAR, topology=ONE_PEER, steps=30)
     result = consim.run(gossip)
-    found = consim.explain(result, what_if=True)
-    assert "slow_start" in str(found)
+    found = result.explain(what_if=True)
+    assert found.causes["slow_start"] > 0.3 * result.simulated_seconds
     remedy = found.what_if[found.what_if.change.str.contains("tcp_slow_start_after_idle=0")].iloc[0]
     tuned = consim.run(gossip, set={"cluster.network.tcp.slow_start_after_idle": False})
     assert remedy.seconds == tuned.simulated_seconds < 0.7 * result.simulated_seconds
@@ -123,7 +124,8 @@ def ddp(widths, network, norm=False):
     data = torch.zeros(64, widths[0]), torch.zeros(64, dtype=torch.long)
     keys = scenario(network, "allreduce", {"family": "ring", "nodes": 4}, steps=3, step="1 ms")
     del keys["cluster"]["message_size"]
-    return model, consim.run(keys | {"workload": {"batch_size": 4}}, model=model, train=data, test=data)
+    keys["workload"] = {"batch_size": 4}
+    return model, consim.run(keys, model=model, loss=nn.CrossEntropyLoss(), train=data, test=data)
 
 
 @pytest.mark.parametrize(
@@ -131,7 +133,7 @@ def ddp(widths, network, norm=False):
     [((600, 600, 4), None), ((4, 600, 600, 4), None), ((2700, 2700, 600, 4), None), ((200,) * 9, 300_000)],
 )
 def test_ddp_has_the_buckets_of_pytorch(widths, bucket):
-    """Only latency counts here: gloo's ring takes 2 · 3 round trips, and two are in flight; NCCL runs one."""
+    """NCCL runs one bucket after the other, and the backward pass is too short to hide any."""
     network = {"latency": "1 s", "bandwidth": "1000 GB/s", "tcp": {"enabled": False}}
     model, result = ddp(widths, network | ({"bucket": f"{bucket} B"} if bucket else {}))
     limits = [bucket] if bucket else [dist._DEFAULT_FIRST_BUCKET_BYTES, 25 << 20]
@@ -139,7 +141,7 @@ def test_ddp_has_the_buckets_of_pytorch(widths, bucket):
     sizes = [sum(list(model.parameters())[::-1][i].numel() for i in one) for one in buckets]
     alone = [last_step(network | {"bucket": "0 B"}, "allreduce", ONE_PEER | {"nodes": 4}, 2, f"{4 * one} B") for one in sizes]
     assert result.steps.simulated_time.diff().iloc[-1] == pytest.approx(sum(alone) - 0.1 * len(alone), abs=0.01)
-    assert consim.explain(result, what_if=True).notes == []  # a different time of the repetition would give one
+    assert result.explain(what_if=True).notes == []  # a different time of the repetition would give one
 
 
 def test_ddp_broadcasts_buffers_with_a_library_only():
@@ -147,6 +149,12 @@ def test_ddp_broadcasts_buffers_with_a_library_only():
         network = {"latency": "1 s", "bandwidth": "1000 GB/s", "collective": collective}
         without, with_buffers = (ddp((8, 8), network, norm)[1].simulated_seconds for norm in (False, True))
         assert with_buffers - without == pytest.approx(3 * latencies, abs=0.01)
+
+
+def test_a_time_budget_leaves_room_for_slow_start():
+    algorithm = {"kind": "dsgd", "control": {"kind": "budget", "time": "2 s"}}
+    for topology in (PAIR, ONE_PEER):
+        assert 1 < step_times(FAR | {"collective": "nccl"}, algorithm, topology, step="5 s").max() - 5 <= 2
 
 
 @pytest.mark.parametrize("key", ["upload", "port"])

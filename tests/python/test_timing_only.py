@@ -87,7 +87,8 @@ class Launch(unittest.TestCase):
             return time.perf_counter() - start, resource.getrusage(0).ru_maxrss - before
 
         for device in ("cuda", "meta"):
-            result = launch(body, device, keys=TIMING, network={"bandwidth": "1 GB/s", "latency": "1 us"})
+            network = {"bandwidth": "1 GB/s", "latency": "1 us", "tcp": {"enabled": False}}
+            result = launch(body, device, keys=TIMING, network=network)
             seconds, kilobytes = result.summary["return_values"][0]
             assert_allclose(seconds, 2**40 / 1e9, rtol=1e-6)  # the latency adds 2 us to 1,100 s
             self.assertLess(kilobytes, 100_000)

@@ -49,6 +49,7 @@ def make(
     task, inputs = runner.task, batches.inputs
     with lock_of(task.model):
         aliases = ties.aliases(task.model)
+        buffer_bytes = sum(one.numel() * one.element_size() for one in task.model.buffers())
     return _engine.ModelInfo(
         parameters=parameters,
         buffers=buffers,
@@ -77,4 +78,5 @@ def make(
         output_bytes=runner.findings.output_bytes,
         buffer_owners=buffer_owners,
         has_round_hooks=has_round_hooks,
+        buffer_bytes=buffer_bytes,
     )
