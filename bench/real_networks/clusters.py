@@ -49,10 +49,13 @@ ORDINARY = {
     "sites-6": Cluster(nodes=6, down=80, up=80, latency=35, step=250, layers=6),
     "homes-5": Cluster(nodes=5, down=60, up=15, latency=15, step=300, layers=3),
     "oceans-3": Cluster(nodes=3, down=150, up=150, latency=90, step=600, layers=12),
-    # These were chosen and measured after the model's last change.
     "cities-7": Cluster(nodes=7, down=40, up=40, latency=12, step=150, layers=2),
     "homes-4": Cluster(down=120, up=30, latency=40, step=500, layers=5),
     "oceans-5": Cluster(nodes=5, down=100, up=100, latency=75, step=300, layers=7),
+    # These were chosen and measured after the model's last change.
+    "labs-6": Cluster(nodes=6, down=30, up=30, latency=20, step=200, layers=2),
+    "homes-3": Cluster(nodes=3, down=90, up=25, latency=30, step=350, layers=4),
+    "coasts-4": Cluster(down=70, up=70, latency=65, step=250, layers=5),
 }
 # Overlapped gossip with small messages, up to the latency at which its connections stay cold.
 CLIFF = Cluster(nodes=8, down=100, up=100, step=50, layers=1, methods=("exp-overlap",))

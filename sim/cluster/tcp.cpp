@@ -58,8 +58,8 @@ void TcpConnections::grow(Connection& one, const Id& id, base::Time head, const 
   // A window of twice the burst that is halved once is just at the edge, where real connections
   // stall in some bursts and not in others. A segment more or less makes it every second one.
   const double most = 2 * size + (trips > 0 ? kSegment : -kSegment);
-  const double grown = std::min({one.window + (size + kSegment) * static_cast<double>(burst.count),
-                                 most, kCeiling * burst.bytes_per_round_trip()});
+  const double grown = std::min(
+      {one.window + (size + kSegment) * static_cast<double>(burst.count), most, kCeiling * full});
   one.window = std::max(one.window, grown);
 }
 

@@ -71,7 +71,8 @@ class Communication(unittest.TestCase):
         ring = 3 * (2 * LATENCY + 500 / BANDWIDTH) + 500 / BANDWIDTH
         with_gloo = {name: seconds + LATENCY for name, (_, seconds) in expected.items()}
         with_gloo.update(all_reduce=2 * ring, reduce=ring + 2 * LATENCY + 3000 / BANDWIDTH, barrier=4 * LATENCY)
-        with_gloo.update(all_gather=star + LATENCY, all_to_all=star + LATENCY, reduce_scatter=2 * (star + LATENCY))
+        with_gloo.update(all_gather=star + LATENCY, reduce_scatter=2 * (star + LATENCY))
+        with_gloo.update(all_to_all=star + 2 * LATENCY + 2 * 4000 / BANDWIDTH)  # two notices queue behind data
         for backend, sharing in (("mpi", "nic"), ("mpi", "flows"), ("gloo", "nic"), ("gloo", "flows")):
             result = launch(lambda rank, backend=backend: body(rank, backend), cluster__network__sharing=sharing)
             for name, (values, seconds) in result.summary["return_values"][1].items():

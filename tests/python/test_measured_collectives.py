@@ -72,9 +72,9 @@ class Measured(unittest.TestCase):
     def test_gossip_against_all_reduce(self):
         with mock.patch.object(consim, "run", wraps=consim.run) as run:
             rows = self.bench.gossip(self.bench.read("nccl-sendrecv.csv"))
-        for (scenario,), others in run.call_args_list:  # no key beyond the cluster's description
+        for (scenario,), others in run.call_args_list:  # the cluster's description, and a bare all-reduce
             keys = [*scenario["algorithm"], *scenario["cluster"]["network"], *others]
-            self.assertEqual(keys, ["kind", "link", "servers"])
+            self.assertEqual(keys, ["kind", "link", "servers", "bucket"])
         self.assertIn("\n".join(self.bench.gossip_table(rows)), PAGE)
         between = rows[rows.servers > 1]
         for ratio in (between.send / between.sendrecv_seconds, between.simulated / between.measured):
