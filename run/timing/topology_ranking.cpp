@@ -120,7 +120,9 @@ RankedGraph rank_all_reduce(sim::Cluster cluster, const Eigen::MatrixXd& costs) 
   const sim::CollectiveCost best =
       all_reduce_cost(on_hosts(cluster, graph.hosts), cluster.all_reduce, cluster.message_size);
   graph.collective = cluster.fabric.is_store ? "store" : name_of(best.kind);
-  graph.overrides = {"algorithm={kind=\"allreduce\"}"};
+  const bool broadcasts = is_library(cluster.all_reduce) && cluster.buffer_size.count > 0;  // ddp.h
+  graph.overrides = {broadcasts ? R"(algorithm={kind="allreduce",average="parameters"})"
+                                : R"(algorithm={kind="allreduce"})"};
   return graph;
 }
 

@@ -18,6 +18,7 @@ cluster.message_size = "8 MB"
 cluster.network = { latency = "20 ms", bandwidth = "100 MB/s", collective = "ring" }
 """
 GOSSIP = "algorithm.kind=dsgd"
+BARE = ("cluster.network.bucket=0 B", "cluster.network.tcp.enabled=false")  # one call of the library
 STORE = {"fabric": "{kind='store'}", "upload": "10 MB/s"}
 KINDS = ("ring", "halving_doubling", "recursive_doubling", "pipelined_ring", "nccl", "butterfly")
 
@@ -172,14 +173,14 @@ class Nccl(Timed):
 
     def test_large_tensors_take_the_ring_even_where_the_latency_would_favor_a_tree(self):
         for latency in ("1 us", "1 s"):
-            keys = ("topology.nodes=32", "cluster.message_size=64 MB")
+            keys = ("topology.nodes=32", "cluster.message_size=64 MB", *BARE)
             ring = self.seconds(*keys, collective="pipelined_ring", latency=latency)
             # The protocol adds 14 µs to each of 62 hops, and 8.4 µs to the start.
             self.assertAlmostEqual(self.seconds(*keys, collective="nccl", latency=latency), ring, delta=1e-3)
 
     def test_within_a_server_it_is_the_pipelined_ring(self):
         for network in ({"link": "nvlink3"}, {"link": "nvlink4"}, {"link": "pcie4-x16"}, {"servers": "{gpus=8}"}):
-            self.check(self.seconds(collective="pipelined_ring", **network), collective="nccl", **network)
+            self.check(self.seconds(collective="pipelined_ring", **network), *BARE, collective="nccl", **network)
 
     def test_a_link_keeps_its_transport_if_its_rates_are_overridden(self):
         for link, rate in (("nvlink3", "215 GB/s"), ("slingshot-11", "18 GB/s")):
@@ -206,7 +207,7 @@ class Nccl(Timed):
         self.assertRegex(self.run_ok("calibrate", scenario, *options).stdout, r"8 us|(799[6-9]|800[0-4]) ns")
 
     def test_it_uses_all_ports_of_a_dgx1(self):
-        keys = ("topology.nodes=32", "cluster.message_size=1 GB")
+        keys = ("topology.nodes=32", "cluster.message_size=1 GB", *BARE)
         for ports in (1, 2, 4):
             found = self.seconds(*keys, collective="nccl", sharing="flows", fabric=f"{{kind='dgx1', ports={ports}}}")
             self.assertAlmostEqual(found, 2 * 31 / 32 * 10 / ports, delta=0.2)  # eight hops of 20 ms at most

@@ -265,7 +265,7 @@ class Sites(Runs):
             family = one["topology"].partition(":")[0]
             keys = [f'topology={{family="{family}",nodes=12}}', f"cluster.network.hosts={one['hosts'] or []}"]
             if family == "all-reduce":
-                keys = [ALL_REDUCE, keys[1]]
+                keys = [ALL_REDUCE, "cluster.network.bucket=0 B", keys[1]]
             times.append(self.simulate(*keys, f"run.steps={one['steps']}", text=SITES))
         self.assertEqual(times, [one["best_seconds"] for one in ranking])
         self.assertEqual(times, sorted(times))

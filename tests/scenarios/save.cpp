@@ -275,7 +275,8 @@ fabric = { kind = "star" }
 # port: from the link profile, or else B
 # upload: equal to `port`
 links = []
-window = "0 B"
+tcp = { enabled = "auto", headers = "auto", slow_start_after_idle = true }
+window = "auto"
 hosts = []
 # servers: each node is a host
 # nccl: from the link profile
