@@ -70,7 +70,7 @@ class Calibrate(program.ProgramTest):
 
     def test_a_column_acts_like_set(self):
         # The defaults of the other keys follow from these, and the last scenario is invalid without its column.
-        plain = SCENARIO.replace('sharing = "none"\ncollective = "ring"\n', "").replace("nodes = 2", "nodes = 4")
+        plain = SCENARIO.replace('sharing = "none"\ncollective = "ring"\n', "tcp.enabled = false\n").replace("nodes = 2", "nodes = 4")
         for text, key, values in (
             (plain, "cluster.network.upload", ("100 Mbit/s", "50 Mbit/s")),
             (plain, "cluster.network.servers.gpus", (1, 2)),

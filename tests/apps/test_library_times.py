@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 
-from test_collective_times import GOSSIP, Timed
+from test_collective_times import BARE, GOSSIP, Timed
 
 MIB = 1 << 20
 
@@ -29,7 +29,7 @@ def replayed_ring(nodes: int, size: int, latency: float, bandwidth: float) -> fl
 class Gloo(Timed):
     def test_the_ring_takes_as_long_as_a_replay_of_its_segments(self) -> None:
         for nodes, size, latency in ((4, 128 * MIB, 10), (4, 12 * MIB, 10), (4, 128 * MIB, 1), (8, 64, 5), (8, 4, 5)):
-            keys = f"topology.nodes={nodes}", f"cluster.message_size={size} B"
+            keys = f"topology.nodes={nodes}", f"cluster.message_size={size} B", *BARE
             for sharing in ("nic", "flows"):
                 found = self.seconds(*keys, collective="gloo", latency=f"{latency} ms", sharing=sharing)
                 # The model rounds segments to bytes instead of elements, and doesn't know which ones are empty.
@@ -38,7 +38,7 @@ class Gloo(Timed):
 
     def test_the_longest_round_trip_sets_the_pace(self) -> None:
         fabric = "{kind='regions', latency=[['1 ms', '10 ms'], ['30 ms', '1 ms']]}"
-        self.check(self.seconds(collective="gloo"), collective="gloo", sharing="flows", fabric=fabric)
+        self.check(self.seconds(*BARE, collective="gloo"), *BARE, collective="gloo", sharing="flows", fabric=fabric)
 
 
 class Sends(Timed):

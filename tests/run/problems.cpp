@@ -33,6 +33,7 @@ message_size = "1 GB"
 latency = "0 s"
 bandwidth = "1 GB/s"
 sharing = "none"
+tcp.enabled = false
 [run]
 timing_only = true
 steps = 1000
@@ -371,7 +372,9 @@ BOOST_AUTO_TEST_CASE(cables_may_lack_a_figure) {
   text.erase(text.find(", latency=\"5 ms\""), 16);
   text.erase(text.find("bandwidth=\"100 MB/s\""), 20);
   const sim::Fabric fabric = fabric_of(
-      text, "cluster.network={ latency = \"9 us\", bandwidth = \"10 MB/s\", sharing = \"flows\" }");
+      text,
+      "cluster.network={ latency = \"9 us\", bandwidth = \"10 MB/s\", sharing = \"flows\", "
+      "tcp.headers = false }");
   BOOST_TEST(fabric.cables.back().bandwidth.bytes_per_second == 1e7);
   BOOST_TEST(fabric.cables.back().latency.count() == 0);
   BOOST_TEST(fabric.cables.front().latency.count() == 1'000);
@@ -394,7 +397,9 @@ BOOST_AUTO_TEST_CASE(a_network_without_bandwidths_has_those_of_the_link) {
     for (std::size_t at; (at = text.find(bandwidth)) != std::string::npos;)
       text.erase(at, std::string_view(bandwidth).size());
   const sim::Fabric fabric = fabric_of(
-      text, "cluster.network={ latency = \"9 us\", bandwidth = \"10 MB/s\", sharing = \"flows\" }");
+      text,
+      "cluster.network={ latency = \"9 us\", bandwidth = \"10 MB/s\", sharing = \"flows\", "
+      "tcp.headers = false }");
   for (const sim::Cable& cable : fabric.cables) {
     BOOST_TEST(cable.bandwidth.bytes_per_second == 1e7);
     const bool joins_switches = std::min(cable.one, cable.other) >= 4;
