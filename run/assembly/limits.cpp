@@ -8,7 +8,7 @@
 #include "base/errors.h"
 #include "run/assembly/overlap.h"
 #include "sim/cluster/client_speeds.h"
-#include "sim/cluster/resends.h"
+#include "sim/cluster/fabrics/resends.h"
 #include "sim/kernel/buckets.h"
 
 namespace consim::run {

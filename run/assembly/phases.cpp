@@ -14,8 +14,8 @@
 #include "run/inputs/reference_run.h"
 #include "scenarios/config/scenario.h"
 #include "scenarios/schema/contradictions.h"
+#include "sim/cluster/fabrics/resends.h"
 #include "sim/cluster/network_cost.h"
-#include "sim/cluster/resends.h"
 #include "sim/cluster/tcp.h"
 #include "topologies/spectrum.h"
 

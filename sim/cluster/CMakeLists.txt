@@ -18,19 +18,19 @@ consim_add_module(cluster
     nodes/distribution.h nodes/disturbances.h nodes/embedded_profiles.h nodes/profiles.h
     fabrics/delays.h fabrics/fabric.h fabrics/fabric_kinds.h fabrics/flows.h fabrics/network.h
     fabrics/region_fabric.h
-    client_config.h server_transfers.h
+    nodes/client_config.h server_transfers.h
     cluster.h collective.h group_cost.h idle_network.h link_changes.h link_schedule.h links.h nccl_sends.h network_cost.h pipelined_ring.h
-    region_all_reduce.h resends.h
-    client_speeds.h ddp.h direct_exchange.h gloo.h link_names.h nccl.h shared_link.h tcp.h
+    region_all_reduce.h fabrics/resends.h
+    client_speeds.h ddp.h direct_exchange.h gloo.h link_names.h nccl.h fabrics/shared_link.h tcp.h
   SOURCES
     nodes/distribution.cpp nodes/disturbances.cpp nodes/profiles.cpp
     fabrics/delays.cpp fabrics/fabric.cpp fabrics/fabric_file.cpp fabrics/fabric_kinds.cpp fabrics/flows.cpp
     fabrics/region_fabric.cpp fabrics/region_grid.cpp fabrics/region_pairs.cpp
     fabrics/region_table.cpp
-    client_config.cpp client_speeds.cpp client_table.cpp server_transfers.cpp
+    nodes/client_config.cpp client_speeds.cpp nodes/client_table.cpp server_transfers.cpp
     cluster.cpp collective.cpp direct_exchange.cpp gloo.cpp group_cost.cpp idle_network.cpp link_changes.cpp link_schedule.cpp
-    link_names.cpp links.cpp nccl.cpp nccl_sends.cpp network_cost.cpp pipelined_ring.cpp region_all_reduce.cpp resends.cpp
-    ddp.cpp shared_link.cpp tcp.cpp
+    link_names.cpp links.cpp nccl.cpp nccl_sends.cpp network_cost.cpp pipelined_ring.cpp region_all_reduce.cpp fabrics/resends.cpp
+    ddp.cpp fabrics/shared_link.cpp tcp.cpp
     "${devices}" "${links}"
   PUBLIC consim::base consim::description consim::learning)
 consim_use_profile(consim_cluster simulator)

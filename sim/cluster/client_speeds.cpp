@@ -4,7 +4,7 @@
 #include <type_traits>
 
 #include "base/random.h"
-#include "sim/cluster/resends.h"
+#include "sim/cluster/fabrics/resends.h"
 
 namespace consim::sim {
 namespace {

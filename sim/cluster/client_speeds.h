@@ -17,8 +17,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "sim/cluster/client_config.h"
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/nodes/client_config.h"
 
 namespace consim::sim {
 

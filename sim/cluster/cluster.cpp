@@ -5,7 +5,7 @@
 
 #include "sim/cluster/client_speeds.h"
 #include "sim/cluster/fabrics/network.h"
-#include "sim/cluster/resends.h"
+#include "sim/cluster/fabrics/resends.h"
 
 namespace consim::sim {
 

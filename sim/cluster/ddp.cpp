@@ -4,10 +4,10 @@
 #include <map>
 #include <ranges>
 
+#include "sim/cluster/fabrics/resends.h"
 #include "sim/cluster/group_cost.h"
 #include "sim/cluster/link_schedule.h"
 #include "sim/cluster/network_cost.h"
-#include "sim/cluster/resends.h"
 
 namespace consim::sim {
 namespace {

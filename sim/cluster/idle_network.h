@@ -20,8 +20,8 @@
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/fabrics/delays.h"
 #include "sim/cluster/fabrics/flows.h"
+#include "sim/cluster/fabrics/resends.h"
 #include "sim/cluster/pipelined_ring.h"
-#include "sim/cluster/resends.h"
 
 namespace consim::sim {
 

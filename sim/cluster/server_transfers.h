@@ -28,7 +28,7 @@
 #include "base/archive.h"
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/fabrics/delays.h"
-#include "sim/cluster/shared_link.h"
+#include "sim/cluster/fabrics/shared_link.h"
 #include "sim/cluster/tcp.h"
 
 namespace consim::sim {

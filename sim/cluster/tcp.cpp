@@ -4,7 +4,7 @@
 #include <cmath>
 #include <ranges>
 
-#include "sim/cluster/resends.h"
+#include "sim/cluster/fabrics/resends.h"
 
 namespace consim::sim {
 
@@ -28,16 +28,16 @@ std::optional<Delay> TcpConnections::send(const Stream& stream, std::span<const 
 }
 
 // A connection whose window has fallen back is like a new one, so a full list drops those first.
-TcpConnections::Sorted::iterator TcpConnections::open(const Id& id, base::Time now,
-                                                      const Burst& burst) {
-  Sorted& all = connections_of(id);
+TcpConnections::Connection& TcpConnections::open(const Id& id, base::Time now, const Burst& burst) {
+  auto& [sending, receiving, count, first, more] = owner(id);
+  const Connection fresh{.clients = id.clients, .time = now};
+  if (count < first.size()) return first[count++] = fresh;
   const auto is_cold = [&](Connection one) {
     cool(one, now - one.time, burst);
     return one.in_flight == 0 && one.window == kInitialWindow;
   };
-  if (all.size() >= 8 && std::has_single_bit(all.size()))
-    all.erase(std::remove_if(all.begin(), all.end(), is_cold), all.end());
-  return all.insert(find(all, id), {.clients = id.clients, .time = now});
+  if (more.size() >= 8 && std::has_single_bit(more.size())) std::erase_if(more, is_cold);
+  return *more.insert(std::ranges::lower_bound(more, id.clients, {}, &Connection::clients), fresh);
 }
 
 void TcpConnections::cool(Connection& one, base::Duration idle, const Burst& burst) const {

@@ -19,12 +19,12 @@
 //
 // Source: RFC 5681, RFC 6928, and tcp_cwnd_restart in Linux. The factor 1.5 and kTcpWindow are
 // fitted (docs/validation.md). Packet loss in full queues isn't modeled. Complexity:
-// O(log c) per burst and O(c) per new connection, where the sender has c warm ones, and 80 bytes
+// O(log c) per burst and O(c) per new connection, where the sender has c warm ones, and 88 bytes
 // per node with up to two connections.
 #pragma once
 
 #include <algorithm>
-#include <boost/container/small_vector.hpp>
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -63,11 +63,8 @@ class TcpConnections {
   }
   /// Starts a burst whose first byte would arrive at `head`, and returns how long it stalls.
   [[gnu::always_inline]] base::Duration send(const Id& id, base::Time head, const Burst& burst) {
-    Sorted& all = connections_of(id);
-    auto found = find(all, id);
-    if (found == all.end() || found->clients != id.clients) [[unlikely]]
-      found = open(id, head, burst);
-    Connection& one = *found;
+    Connection* found = find(id);
+    Connection& one = found != nullptr ? *found : open(id, head, burst);
     if (one.in_flight++ == 0) {
       ++at(id.from).sending, ++at(id.to).receiving;
       if (head - one.time > kTimeoutMargin / 2) cool(one, head - one.time, burst);
@@ -90,11 +87,8 @@ class TcpConnections {
   }
   /// Reports that the last byte of a burst arrives at `time`. Ignores an unknown connection.
   void end(const Id& id, base::Time time) {
-    Sorted& all = connections_of(id);
-    const auto found = find(all, id);
-    if (found == all.end() || found->clients != id.clients || found->in_flight == 0 ||
-        --found->in_flight > 0)
-      return;
+    Connection* found = find(id);
+    if (found == nullptr || found->in_flight == 0 || --found->in_flight > 0) return;
     --at(id.from).sending, --at(id.to).receiving;
     found->time = time;
   }
@@ -123,15 +117,16 @@ class TcpConnections {
                            "invalid TCP connection");
     }
   };
-  using Sorted = boost::container::small_vector<Connection, 2>;
+  /// Large runs can't afford a cache miss for each message, so two connections aren't on the heap.
   struct Host {
     std::uint32_t sending = 0, receiving = 0;  ///< numbers of connections with bursts in flight
-    Sorted connections;                        ///< outgoing ones, by `clients`
+    std::uint32_t count = 0;                   ///< of its outgoing connections, up to two
+    std::array<Connection, 2> first = {};
+    std::vector<Connection> more = {};  ///< by `clients`
     template <class Archive>
     void persist(Archive& archive) {
-      std::vector all(connections.begin(), connections.end());
-      archive(sending, receiving, all);
-      connections.assign(all.begin(), all.end());
+      archive(sending, receiving, count, first[0], first[1], more);
+      base::require_loaded(count <= first.size(), "invalid TCP connection");
     }
   };
 
@@ -140,17 +135,15 @@ class TcpConnections {
     return static_cast<std::uint32_t>(node == cluster_.nodes ? -1 : cluster_.client(node, step));
   }
   /// The server's connections are kept by its clients, so that each list stays short.
-  Sorted& connections_of(const Id& id) {
-    return at(id.from == cluster_.nodes ? id.to : id.from).connections;
+  Host& owner(const Id& id) { return at(id.from == cluster_.nodes ? id.to : id.from); }
+  Connection* find(const Id& id) {
+    Host& host = owner(id);
+    const std::uint32_t place = host.first[0].clients == id.clients ? 0 : 1;
+    if (place < host.count && host.first[place].clients == id.clients) return &host.first[place];
+    const auto found = std::ranges::lower_bound(host.more, id.clients, {}, &Connection::clients);
+    return found != host.more.end() && found->clients == id.clients ? &*found : nullptr;
   }
-  static Sorted::iterator find(Sorted& all, const Id& id) {
-    if (all.size() == 2)  // the usual case, without a branch that is hard to predict
-      return all.begin() + (all[0].clients < id.clients) + (all[1].clients < id.clients);
-    return std::lower_bound(
-        all.begin(), all.end(), id.clients,
-        [](const Connection& one, std::uint32_t clients) { return one.clients < clients; });
-  }
-  Sorted::iterator open(const Id& id, base::Time now, const Burst& burst);
+  Connection& open(const Id& id, base::Time now, const Burst& burst);
   void cool(Connection& one, base::Duration idle, const Burst& burst) const;
   void grow(Connection& one, const Id& id, base::Time head, const Burst& burst);
 

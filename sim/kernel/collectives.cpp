@@ -7,8 +7,8 @@
 #include "base/errors.h"
 #include "sim/cluster/client_speeds.h"
 #include "sim/cluster/ddp.h"
+#include "sim/cluster/fabrics/resends.h"
 #include "sim/cluster/network_cost.h"
-#include "sim/cluster/resends.h"
 
 namespace consim::sim {
 namespace {

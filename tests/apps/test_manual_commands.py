@@ -90,7 +90,11 @@ NOT_RUN = {
         "man consim",
     ),
     "measures speed, for minutes and on an idle machine": ("./dev bench", "build/pytorch/bin/python bench/peers.py *"),
-    "is a benchmark that needs a current PyTorch": ("python3 bench/large_models.py *", "python3 bench/collectives.py", "python3 bench/real_networks/*"),
+    "is a benchmark that needs a current PyTorch": (
+        "python3 bench/large_models.py *",
+        "python3 bench/collectives.py",
+        "python3 bench/real_networks/*",
+    ),
     "measures speed, on an idle machine": ("python3 bench/python.py events",),
     "trains for many minutes, with a current PyTorch": ("python3 bench/method_search.py *",),
     "runs tests itself": ("./dev test-all", "./dev stress 60", "ctest --preset release -R NAME"),

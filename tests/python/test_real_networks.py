@@ -139,7 +139,8 @@ def test_ddp_has_the_buckets_of_pytorch(widths, bucket):
     limits = [bucket] if bucket else [dist._DEFAULT_FIRST_BUCKET_BYTES, 25 << 20]
     buckets, _ = dist._compute_bucket_assignment_by_size(list(model.parameters())[::-1], limits)
     sizes = [sum(list(model.parameters())[::-1][i].numel() for i in one) for one in buckets]
-    alone = [last_step(network | {"bucket": "0 B"}, "allreduce", ONE_PEER | {"nodes": 4}, 2, f"{4 * one} B") for one in sizes]
+    whole = network | {"bucket": "0 B"}
+    alone = [last_step(whole, "allreduce", ONE_PEER | {"nodes": 4}, 2, f"{4 * one} B") for one in sizes]
     assert result.steps.simulated_time.diff().iloc[-1] == pytest.approx(sum(alone) - 0.1 * len(alone), abs=0.01)
     assert result.explain(what_if=True).notes == []  # a different time of the repetition would give one
 
@@ -181,7 +182,8 @@ def test_scenarios_agree_with_gloo_on_real_networks():
     folder = ROOT / "bench/real_networks"
     with mock.patch.object(sys, "path", [str(folder), *sys.path]), warnings.catch_warnings():
         bench = importlib.import_module("compare")
-    rows = pandas.read_csv(folder / "steps.csv", comment="#").query("method in @bench.ALGORITHMS and cluster in @bench.ORDINARY")
+    rows = pandas.read_csv(folder / "steps.csv", comment="#")
+    rows = rows[rows.method.isin(bench.ALGORITHMS) & rows.cluster.isin(bench.ORDINARY)].copy()
     rows["scenario"] = [bench.as_scenario(row.method, bench.CLUSTERS[row.cluster]) for row in rows.itertuples()]
     errors, reduces = (rows.scenario / rows.step_ms - 1).abs(), rows.method.isin(bench.GROUPS["All-reduce"])
     assert errors[reduces].max() < 0.1

@@ -1,5 +1,5 @@
 // One shared link against the general model of flows, on a star whose center is the bottleneck.
-#include "sim/cluster/shared_link.h"
+#include "sim/cluster/fabrics/shared_link.h"
 
 #include <algorithm>
 #include <boost/test/unit_test.hpp>

@@ -1,4 +1,4 @@
-#include "sim/cluster/client_config.h"
+#include "sim/cluster/nodes/client_config.h"
 
 #include <functional>
 #include <variant>

@@ -1,4 +1,4 @@
-#include "sim/cluster/resends.h"
+#include "sim/cluster/fabrics/resends.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,4 +1,4 @@
-#include "sim/cluster/shared_link.h"
+#include "sim/cluster/fabrics/shared_link.h"
 
 #include <algorithm>
 #include <cmath>

@@ -6,7 +6,7 @@
 
 #include "base/joined.h"
 #include "base/table.h"
-#include "sim/cluster/client_config.h"
+#include "sim/cluster/nodes/client_config.h"
 
 namespace consim::sim {
 namespace {
