@@ -88,7 +88,8 @@ class TcpConnections {
   /// Reports that the last byte of a burst arrives at `time`. Ignores an unknown connection.
   void end(const Id& id, base::Time time) {
     Connection* found = find(id);
-    if (found == nullptr || found->in_flight == 0 || --found->in_flight > 0) return;
+    if (found == nullptr || found->in_flight == 0) return;
+    if (--found->in_flight > 0) return;
     --at(id.from).sending, --at(id.to).receiving;
     found->time = time;
   }

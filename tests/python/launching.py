@@ -39,7 +39,7 @@ def gossip(model):
     own = nn.utils.parameters_to_vector(model.parameters()).detach()
     peers = sorted([(rank - 1) % size, (rank + 1) % size])
     received = [torch.empty_like(own) for _ in peers]
-    for work in [dist.isend(own, peer) for peer in peers] + list(map(dist.irecv, received, peers)):
+    for work in list(map(dist.irecv, received, peers)) + [dist.isend(own, peer) for peer in peers]:
         work.wait()
     nn.utils.vector_to_parameters((own + received[0] + received[1]) / 3, model.parameters())
 

@@ -41,7 +41,7 @@ def started(target, *args, **options):
 def swap(tag=0):
     """Takes the time MESSAGE."""
     peer, received = 1 - dist.get_rank(), torch.empty(SIZE)
-    for work in (dist.isend(torch.full([SIZE], 1.0 - peer), peer, tag=tag), dist.irecv(received, peer, tag=tag)):
+    for work in (dist.irecv(received, peer, tag=tag), dist.isend(torch.full([SIZE], 1.0 - peer), peer, tag=tag)):
         work.wait()
     return float(received[0])
 
