@@ -129,7 +129,7 @@ def by_polling_a_future():
 
 def by_polling_in_the_thread():
     def poll():
-        works = dist.isend(torch.ones(SIZE), peer := 1 - dist.get_rank()), dist.irecv(torch.ones(SIZE), peer)
+        works = dist.irecv(torch.ones(SIZE), peer := 1 - dist.get_rank()), dist.isend(torch.ones(SIZE), peer)
         while not all(work.is_completed() for work in works):
             pass
 
