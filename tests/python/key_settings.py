@@ -146,7 +146,6 @@ NEEDS: dict[str, dict[str, Any]] = {
     "cluster.network.port": FLOWS,
     "cluster.network.links": FLOWS,
     "cluster.network.transport": {"algorithm.kind": "allreduce", "cluster.network.collective": "nccl"},
-    "cluster.network.window": FLOWS,
     "cluster.network.hosts": FLOWS,
     "optimizer.clip_after_average": {
         "algorithm": {"kind": "allreduce", "average": "gradients"},
