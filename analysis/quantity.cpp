@@ -400,6 +400,19 @@ Quantity parse_quantity(std::string_view text) {
   return quantity;
 }
 
+std::optional<results::Groups> groups_of(const std::vector<std::string>& texts) {
+  results::Groups groups;
+  for (const std::string& text : texts) {
+    if (text.contains('@') || text.contains(kTimeWithAverage)) return std::nullopt;
+    Quantity quantity{.column = std::string(kTopologyPrefix)};  // as another name may be
+    base::AllProblems().of([&] { quantity = parse_quantity(text); });
+    groups.insert(quantity.group);
+    if (is_of_topology(quantity)) groups.insert({"topology", "phases"});
+    if (quantity.column == "bytes_sent") groups.insert("steps");
+  }
+  return groups;
+}
+
 std::vector<std::string> parts_of_rows(const ResultFile& file, const Quantity& quantity) {
   std::vector<std::string> parts;
   if (quantity.which.empty()) return parts;

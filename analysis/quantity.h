@@ -96,6 +96,10 @@ Quantity parse_quantity(std::string_view text);
 /// Returns all names that parse_quantity() accepts, without HOW and BUDGET.
 std::vector<std::string> quantity_names();
 
+/// Returns the groups that results::read_groups must read for these quantities, custom metrics or
+/// keys, or nothing if they may need any.
+std::optional<results::Groups> groups_of(const std::vector<std::string>& texts);
+
 using ResultFiles = std::vector<const results::ResultFile*>;
 /// These two also accept the names of the results' custom and logged metrics, and of the
 /// properties of their topologies.

@@ -91,6 +91,8 @@ std::int64_t resident_memory() {
   return bytes_in("status", "VmRSS:") - counted_repeatedly();
 }
 
+std::int64_t resident_bound() { return bytes_in("status", "VmRSS:"); }
+
 std::int64_t peak_memory() { return bytes_in("status", "VmHWM:") - counted_repeatedly(); }
 
 void reset_peak_memory() {

@@ -22,6 +22,8 @@ std::optional<std::int64_t> cgroup_memory(const std::filesystem::path& root = "/
 void release_free_memory();
 /// Releases free memory, and returns the size of what stays resident.
 std::int64_t resident_memory();
+/// Returns an upper bound on resident_memory(), which takes microseconds instead of milliseconds.
+std::int64_t resident_bound();
 /// Returns the largest resident size so far.
 std::int64_t peak_memory();
 /// Restarts that maximum, if the system allows it.

@@ -68,6 +68,7 @@ enum class Purpose : std::uint32_t {
   kAttackers = 25,
   kOptimizer = 26,
   kFragments = 27,
+  kLookahead = 28,
   kTest = 100,
 };
 

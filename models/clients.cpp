@@ -146,7 +146,7 @@ class ClientLearner final : public sim::Learner {
   bool predicts_text() const override { return learner_->predicts_text(); }
   sim::ModelInputs inputs() const override { return learner_->inputs(); }
   int threads_per_gradient() const override { return learner_->threads_per_gradient(); }
-  bool needs_calling_thread() const override { return learner_->needs_calling_thread(); }
+  int most_workers() const override { return learner_->most_workers(); }
   bool reads_in_order() const override { return learner_->reads_in_order(); }
   std::int64_t worker_rows(int workers) const override { return learner_->worker_rows(workers); }
   sim::StepWork work() const override { return learner_->work(); }

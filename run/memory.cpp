@@ -168,7 +168,7 @@ std::int64_t row_bytes(const sim::ParameterLayout& layout) {
 
 MemoryNeed need_with(const scenarios::Scenario& scenario, const Assembly& parts, int threads,
                      bool counts_rows) {
-  MemoryNeed need{.resident = base::resident_memory()};
+  MemoryNeed need{.resident = counts_rows ? base::resident_memory() : base::resident_bound()};
   if (scenario.run.timing_only) return need;
   const sim::Learner& learner = *parts.machine.learner;
   const sim::ParameterLayout& layout = learner.layout();

@@ -57,6 +57,10 @@ std::string open_choice(const scenarios::SweepPoint& point) {
 
 }  // namespace
 
+int JobOptions::count(std::size_t gpus) const {
+  return jobs > 0 ? jobs : run::default_jobs(gpus, base::usable_cores());
+}
+
 void add_job_options(CLI::App& app, JobOptions& options) {
   app.add_option(
          "--jobs", options.jobs,
@@ -140,8 +144,7 @@ BatchReport run_jobs(Batch& batch, const JobOptions& options, const SharedFolder
   const int batches = own_rank().count;
   const int share = std::max(1, (static_cast<int>(batch.to_run()) + batches - 1) / batches);
   how.gpus = run::gpus_of_batch(batch.runs, options.device, models::usable_gpus);
-  const int jobs = options.jobs > 0 ? options.jobs : run::default_jobs(how.gpus.size(), cores);
-  how.jobs = std::min(jobs, share);
+  how.jobs = std::min(options.count(how.gpus.size()), share);
   if (how.jobs == 1) how.gpus = run::for_only_job(std::move(how.gpus));
   how.cores = cores;
   if (own_rank().number > 0) how.note = BatchOptions().note;

@@ -24,6 +24,8 @@ struct JobOptions {
   std::string device = "auto";
   bool retry_failed = false, overwrite = false, keep_outdated = false;
 
+  /// Returns the number of concurrent runs if they share this many GPUs.
+  int count(std::size_t gpus) const;
   run::Existing existing() const {
     return {
         .retry_failed = retry_failed, .replace_others = overwrite, .keep_outdated = keep_outdated};

@@ -13,6 +13,8 @@
 #include "apps/terminal/progress.h"
 #include "base/cores.h"
 #include "base/quantity.h"
+#include "models/module_file.h"
+#include "run/batch/gpu_assignment.h"
 #include "run/compare/comparison.h"
 #include "run/compare/search.h"
 #include "run/forecast.h"
@@ -78,12 +80,17 @@ int run_comparison(const CompareOptions& options) try {
   if (options.dry_run) return print_comparison_cost(design, options);
   note_idle_machines("compare");
   NotePrinter notes;
-  const run::ComparisonReport report =
-      compare_methods(design, options.folder, [&](const run::TrialSweep& next) {
-        const int code = execute_stage({next.sweep, run::is_noise_of_trials, next.is_timing},
-                                       options.work, notes);
-        if (code > kEndedEarly) throw StageInterrupted{code};
-      });
+  const auto execute = [&](const run::TrialSweep& next) {
+    const int code =
+        execute_stage({next.sweep, run::is_noise_of_trials, next.is_timing}, options.work, notes);
+    if (code > kEndedEarly) throw StageInterrupted{code};
+  };
+  const auto jobs = [&] {  // the ranks of one srun must all plan the same sweeps
+    const run::PlannedRun training{.scenario = design.base};
+    const auto gpus = run::gpus_of_batch({training}, options.work.device, models::usable_gpus);
+    return own_rank().count > 1 ? 1 : options.work.count(gpus.size());
+  };
+  const run::ComparisonReport report = compare_methods(design, options.folder, execute, jobs);
   if (own_rank().number != 0) return kDone;
   if (options.json) {
     print_json(Json::parse(report.json));

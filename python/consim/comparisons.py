@@ -7,6 +7,7 @@ print(answer)
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import json
 import os
@@ -152,7 +153,8 @@ def compare(
     code_of = functools.partial(_code_of, given, codes, defaults)
     execute = functools.partial(_execute, given, codes, sweeps.Warner(_engine.is_noise_of_trials))
     methods = _methods(given, tables, codes, str(folder))
-    text, found = _engine.compare(methods, options, studies.loader_batch_size(given), code_of, execute)
+    jobs = functools.partial(given["forks"].jobs_of_call, given["executor"])
+    text, found = _engine.compare(methods, options, studies.loader_batch_size(given), code_of, execute, jobs)
     return Comparison(text, json.loads(found), folder)
 
 
@@ -186,12 +188,24 @@ def _code_of(
     return rule and rule_state.Instances(rule), code["optimizer"] is not usual["optimizer"], has_own_loss
 
 
-def _execute(given: Mapping[str, Any], codes: Mapping[str, Any], warn: sweeps.Warner, method: str, *sweep: Any) -> None:
-    """Executes a sweep of the trials of one method."""
-    arm, is_timing, arms, source = sweep
-    code = dict.fromkeys(arms, codes.get(arm, {}))
+def _execute(
+    given: Mapping[str, Any],
+    codes: Mapping[str, Any],
+    warn: sweeps.Warner,
+    arms: Mapping[str, tuple[str, str]],
+    is_timing: bool,
+    is_optional: bool,
+    source: _engine.SweepRequest,
+) -> bool:
+    """Executes a `TrialSweep` of run/compare/trials.h. Each of its arms has a method, and the arm with that one's code.
+
+    Returns False instead of raising InputError if the sweep is optional."""
+    code = {name: codes.get(arm, {}) for name, (_, arm) in arms.items()}
+    roles = {name: (method, "timing" if is_timing else "training") for name, (method, _) in arms.items()}
     heard = sweeps.Warner(lambda _: True) if is_timing else warn
-    role = method, "timing" if is_timing else "training"
-    done = studies.execute_stage({**given, "arm_code": code, "role": role}, source, heard)
-    for name in sorted(done.failures.keys() - done.results.keys()):  # the others have the cause in their results
-        raise _engine.InputError(f"{method}: {done.failures[name]}")
+    with contextlib.suppress(*[_engine.InputError] * is_optional):
+        done = studies.execute_stage({**given, "arm_code": code, "role": roles.get}, source, heard)
+        for name in sorted(done.failures.keys() - done.results.keys()):  # the others have the cause in their results
+            raise _engine.InputError(f"{arms[name.partition(',')[0]][0]}: {done.failures[name]}")
+        return True
+    return False

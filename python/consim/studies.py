@@ -175,7 +175,8 @@ def study(
         warn(note)
     stages: dict[str, sweeps.Sweep] = {}  # the last sweep of each folder
     while not stages or planned.advance():
-        stages[planned.sweep.folder] = execute_stage({**given, "role": ("", None)}, planned.sweep, warn, planned)
+        stage = {**given, "role": lambda arm: ("", arm)}
+        stages[planned.sweep.folder] = execute_stage(stage, planned.sweep, warn, planned)
     return Study(planned, folder, next(iter(stages.values())))
 
 

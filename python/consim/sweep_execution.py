@@ -1,4 +1,4 @@
-"""Executes one stage of a sweep, in this process or on an executor."""
+"""Executes one stage of a sweep: in this process, in its forks (sweep_forks.py) or on an executor."""
 
 from __future__ import annotations
 
@@ -22,6 +22,7 @@ from consim._resume.replay import Replay
 from consim._torch import signals
 from consim.callbacks import STOPPED_BY
 from consim.results import Result
+from consim.sweep_forks import Forks
 
 POLLING_INTERVAL = 0.05  # seconds
 
@@ -102,6 +103,9 @@ class Execution:
     ) -> None:
         self.planned, self.work = planned, work
         self.executor, self.progress = arguments["executor"], arguments["progress"]
+        self.forks: Forks | None = arguments["forks"] if self.executor is None else None
+        self.pool: concurrent.futures.ProcessPoolExecutor | None = None  # of `forks`, once it is the executor
+        self.repeats: dict[int, Callable[[], list[Note]]] = {}  # execute the pool's runs in this process instead
         self.arm_code: Mapping[str, Mapping[str, Any]] = arguments.get("arm_code") or {}
         title = "trials" if planned.is_tuning else "sweep"
         self.bar = Bar(self.progress, unit="run", desc=title, miniters=0, smoothing=0)
@@ -146,6 +150,7 @@ class Execution:
         finally:
             self._release()
             _cancel(list(self.running.values()))
+            self._close_pool()
 
     def run(self) -> Iterator[Note]:
         """Yields the notes of the runs as they end, and then those of the results that were reused."""
@@ -163,16 +168,21 @@ class Execution:
         while not self.planned.is_over():
             signals.raise_held()
             self._show_progress()
+            self._start_forks()
             # An executor has its own queue, so it gets all runs that are ready.
             claimed = self.planned.claim_ready(1 if self.executor is None else self.total)
             for i, (run, begin_from) in claimed.items():
                 yield from self._begin(i, run, begin_from)
             ended = [i for i, future in self.running.items() if future.done()]
             for i in ended:
-                yield from self._end(i, self.running.pop(i).result)
+                future = self.running.pop(i)
+                is_lost = i in self.repeats and isinstance(future.exception(), concurrent.futures.BrokenExecutor)
+                yield from self._repeat(i) if is_lost else self._end(i, future.result)
             if claimed or ended:
                 continue
-            if self.running:
+            if self.running and pools.is_process_pool(self.executor):
+                concurrent.futures.wait(self.running.values(), POLLING_INTERVAL, concurrent.futures.FIRST_COMPLETED)
+            elif self.running:
                 time.sleep(POLLING_INTERVAL)
             elif self.planned.elsewhere():
                 yield f"another process is executing runs of this sweep in {self.folder}; waiting for them"
@@ -203,16 +213,47 @@ class Execution:
     def _begin(self, i: int, run: dict[str, Any], begin_from: list[str]) -> list[Note]:
         run = {**run, "replaces": _version_of(run["output"]), "is_pilot": self.all[i]["is_pilot"]}
         if self.executor is None:
-            work = with_code(self.work, self.arm_code.get(run["arm"]))
-            with Bar(self.progress, desc=self.all[i]["name"], leave=False) as bar:
-                return self._end(i, lambda: _execute(run, begin_from, work, "", bar.show))
+            return self._execute_here(i, run, begin_from)
         run["cores"] = pools.cores_per_run(self.executor, self.planned.left())
+        if self.pool is not None:
+            self.repeats[i] = lambda: self._execute_here(i, run, begin_from)
         try:
             self.running[i] = self.executor.submit(_make, run, begin_from, self.parcel, str(self.marker.path))
         except Exception as error:
+            if i in self.repeats:
+                return self._repeat(i)
             self._check_executor(i, error)
             raise
         return []
+
+    def _execute_here(self, i: int, run: dict[str, Any], begin_from: list[str]) -> list[Note]:
+        work = with_code(self.work, self.arm_code.get(run["arm"]))
+        watched = self.forks.watching(self.all[i]) if self.forks else contextlib.nullcontext()
+        with Bar(self.progress, desc=self.all[i]["name"], leave=False) as bar, watched:
+            return self._end(i, lambda: _execute(run, begin_from, work, "", bar.show))
+
+    def _start_forks(self) -> None:
+        """Makes a pool of forks the executor of the remaining runs, if that is safe and pays."""
+        if self.forks is None or self.executor is not None:
+            return
+        planned = [run for run in self.all if run["will_run"]]
+        works = {run["arm"]: (with_code(self.work, self.arm_code.get(run["arm"])), run) for run in planned}
+        if (jobs := self.forks.jobs(planned, self.planned.left(), list(works.values()))) > 1:
+            self.parcel = parcel.Inherited({**vars(self.work), "arms": self.arm_code}, None, str(self.marker.path))
+            self.marker.create()
+            self.executor = self.pool = pools.forked(jobs)
+
+    def _repeat(self, i: int) -> list[Note]:
+        """Goes on in this process after a fork has died, which usually means that the memory has run out."""
+        if self.forks is not None:
+            self.forks.have_died = True
+        self._close_pool()
+        return self.repeats.pop(i)()
+
+    def _close_pool(self) -> None:
+        if self.pool is not None:
+            self.pool.shutdown(cancel_futures=True)
+            self.executor = self.pool = None
 
     def _end(self, i: int, result: Callable[[], Outcome]) -> list[Note]:
         name = self.all[i]["name"]

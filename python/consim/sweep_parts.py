@@ -18,8 +18,8 @@ CODE = ("rule", "loss", "step", "optimizer", "scheduler")  # the arguments that 
 class Parts:
     """The `parts_of` of python/engine/sweep.cpp.
 
-    `arguments` are those of `sweeps.execute`. A caller that derives its own arms adds "role": the title and the kind of
-    all their claims (_resume/reuse.py), or None for a kind for each arm.
+    `arguments` are those of `sweeps.execute`. A caller that derives its own arms adds "role": a function of the arm
+    that returns the title and the kind of its claims (_resume/reuse.py).
 
     Attributes:
         codes: For each arm, a number for its code and whether that has a rule. "" stands for arms without their own.
@@ -63,8 +63,8 @@ class Parts:
         labels, program = own.probed(), self._work.program
         if program is not None:
             labels = Labels(identity.name_of_program(program, self._work.version))
-        title, kind = self._arguments.get("role", (arm, None))
-        self._claims[output] = reuse.Claim(pathlib.Path(output), labels, params, arm, title, kind or arm)
+        title, kind = self._arguments["role"](arm) if "role" in self._arguments else (arm, arm)
+        self._claims[output] = reuse.Claim(pathlib.Path(output), labels, params, arm, title, kind)
         return labels
 
     def decide(self) -> dict[str, reuse.Decision]:

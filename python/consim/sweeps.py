@@ -29,6 +29,7 @@ from consim.protocol import Algorithm, Protocol
 from consim.results import Result
 from consim.rule import Rule
 from consim.sweep_execution import Execution, Note
+from consim.sweep_forks import Forks
 from consim.sweep_parts import CODE, Parts
 from consim.tables import table
 
@@ -165,7 +166,9 @@ def sweep(
         set: Keys to override in all runs.
         output_dir: The folder for the results.
         executor: Runs the points, through its `submit` method: an executor of `concurrent.futures`, submitit or a
-            similar library (docs/executors.md). By default, this process runs them one after another.
+            similar library (docs/executors.md). By default, runs on the CPU share this machine's cores, in forks of this
+            process. They run in this process, one after another, if your code may have side effects, or if you pass
+            `threads` or `processes`.
         resume: Reuse and resume the folder's runs of custom code, unless a comparison shows that the code or the data
             have changed. That comparison repeats a few steps of each arm.
         retry_failed: Also repeat runs that failed or diverged.
@@ -226,7 +229,8 @@ def sweep(
 def with_decisions(arguments: Mapping[str, Any]) -> dict[str, Any]:
     """Adds to the arguments of `sweep` what all sweeps of one call share. Its runs may change the callbacks."""
     decisions = reuse.Reuse(arguments["resume"], arguments["overwrite"], arguments["version"], is_sweep=True)
-    return {**arguments, "reuse": decisions, "of_callbacks": identity.of_arguments(callbacks=arguments["callbacks"])}
+    of_callbacks = identity.of_arguments(callbacks=arguments["callbacks"])
+    return {**arguments, "reuse": decisions, "of_callbacks": of_callbacks, "forks": Forks()}
 
 
 def split_arm(name: str, arm: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/errors.h"
 #include "python/engine/bindings.h"
 #include "python/engine/given.h"
 #include "python/engine/python_rule.h"
@@ -39,22 +40,27 @@ void give_code(GivenMethods& given, const std::string& baseline, const nb::calla
   }
 }
 
-// `batch_size` is that of the caller's DataLoader.
+// `batch_size` is that of the caller's DataLoader. `execute` returns whether it has succeeded.
 std::pair<std::string, std::string> compare(const scenarios::SweepRequest& sweep,
                                             const ComparisonOptions& options,
                                             std::optional<std::int64_t> batch_size,
                                             const nb::callable& code_of,
-                                            const nb::callable& execute) {
+                                            const nb::callable& execute, const nb::callable& jobs) {
   GivenMethods given = run::load_methods(sweep);
   put_batch_size(batch_size, given.base);
   for (run::Method& method : given.methods) put_batch_size(batch_size, method.scenario);
   give_code(given, options.baseline, code_of);
   const run::ComparisonDesign design = design_comparison(std::move(given), options);
-  const run::ComparisonReport report =
-      compare_methods(design, sweep.directory, [&](const run::TrialSweep& next) {
-        execute(next.method, next.arm, next.is_timing, next.arms,
-                scenarios::SweepRequest(next.sweep));
-      });
+  const auto execute_trials = [&](const run::TrialSweep& next) {
+    nb::dict arms;
+    for (const auto& [arm, method] : next.arms)
+      arms[nb::cast(arm)] = nb::make_tuple(method->name, method->arm);
+    if (!nb::cast<bool>(
+            execute(arms, next.is_timing, next.is_optional, scenarios::SweepRequest(next.sweep))))
+      throw base::InputError(base::Problem{.what = "an optional sweep has failed"});
+  };
+  const run::ComparisonReport report = compare_methods(design, sweep.directory, execute_trials,
+                                                       [&] { return nb::cast<int>(jobs()); });
   return {report.text, report.json};
 }
 
@@ -72,7 +78,7 @@ void bind_comparison(nb::module_& module) {
       .def_rw("complete", &ComparisonOptions::complete)
       .def_rw("defaults", &ComparisonOptions::defaults);
   module.def("compare", compare, "sweep"_a, "options"_a, "batch_size"_a.none(), "code_of"_a,
-             "execute"_a);
+             "execute"_a, "jobs"_a);
   module.def("is_noise_of_trials", run::is_noise_of_trials, "note"_a);
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/memory.h"
 #include "python/engine/bindings.h"
 #include "sim/learning/tasks/row_owner.h"
 
@@ -34,6 +35,7 @@ void copy_blocks(const std::vector<std::uintptr_t>& to, const std::vector<std::u
 
 void bind_memory(nanobind::module_& module) {
   using namespace nanobind::literals;
+  module.def("usable_memory", &base::usable_memory);
   module.def("file_of_row", &place_in_file, "address"_a,
              "Returns the descriptor and the offset of the file that holds a row, if one does.");
   module.def(

@@ -68,13 +68,13 @@ void bind_model_info(nb::module_& module) {
   nb::class_<ModelInfo>(module, "ModelInfo", "The facts that python/engine/model_info.h lists.")
       .def(nb::init<Shapes, Shapes, ModelInfo::Aliases, ModelInfo::Array<float>, bool,
                     std::vector<Text>, Count, Count, ModelInfo::Array<std::int32_t>, Counts, Counts,
-                    std::vector<Count>, Count, bool, Values, Values, Text, Text, Text, bool, bool,
+                    std::vector<Count>, Count, bool, Values, Values, Text, Text, Text, bool, int,
                     bool, bool, bool, Count, std::vector<int>, bool, Count>(),
            nb::kw_only(), "parameters"_a, "buffers"_a, "aliases"_a, "initial_buffers"_a,
            "translates"_a, "metric_names"_a, "train_samples"_a, "test_samples"_a, "labels"_a,
            "node_samples"_a, "local_samples"_a, "input_shape"_a, "outputs"_a, "is_text"_a,
            "input_mean"_a, "input_deviation"_a, "device"_a, "library"_a, "numerics"_a,
-           "in_processes"_a, "needs_calling_thread"_a, "reads_in_order"_a, "maps_rows"_a,
+           "in_processes"_a, "most_workers"_a, "reads_in_order"_a, "maps_rows"_a,
            "moves_gradients"_a, "output_bytes"_a, "buffer_owners"_a, "has_round_hooks"_a,
            "buffer_bytes"_a);
   bind_rounds(module);

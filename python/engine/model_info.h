@@ -42,7 +42,9 @@ struct ModelInfo {
   // The execution.
   std::string device, library;  ///< `library` is the version of PyTorch
   std::string numerics;         ///< the choices that affect rounding
-  bool in_processes = false, needs_calling_thread = false, reads_in_order = false;
+  bool in_processes = false;
+  int most_workers = 1;
+  bool reads_in_order = false;
   bool maps_rows = false;         ///< workers map the engine's rows instead of copying them
   bool moves_gradients = false;   ///< a worker holds the gradient of one parameter at a time
   std::int64_t output_bytes = 0;  ///< size of the model's outputs for one sample

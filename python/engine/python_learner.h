@@ -44,7 +44,7 @@ class PythonLearner final : public models::ModelLearner {
   int threads_per_gradient() const override {
     return info_.device == "cpu" ? config().threads_per_gradient : 1;
   }
-  bool needs_calling_thread() const override { return info_.needs_calling_thread; }
+  int most_workers() const override { return info_.most_workers; }
   bool reads_in_order() const override { return info_.reads_in_order; }
   std::int64_t worker_rows(int workers) const override;
   sim::StepWork work() const override;

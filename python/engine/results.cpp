@@ -151,7 +151,11 @@ nb::tuple tabulated(const Texts& results, const Texts& values, const Texts& opti
 nb::dict data_frame(const Texts& given, Texts values, bool over_seeds) {
   Texts notes, paths, statuses, names;
   const auto note = [&](const std::string& text) { notes.push_back(text); };
-  Runs runs = over_seeds ? run::read_runs(given, {}, note) : run::read_compared(given, note);
+  Texts read = values;
+  read.emplace_back("test_accuracy");  // if the values are all keys
+  const auto groups = analysis::groups_of(read);
+  Runs runs = over_seeds ? run::read_runs(given, {}, note, run::ResultParts::kSeparate, groups)
+                         : run::read_compared(given, note, groups);
   if (!over_seeds) note(numerics_note(runs));
   mark_tuned_at_border(runs, note);
   note(border_note(runs));

@@ -251,6 +251,7 @@ class Sweep {
     entry["can_use_gpu"] = run::can_use_gpu(one.scenario);
     const auto* workload = std::get_if<scenarios::NetworkWorkload>(&one.scenario.workload);
     entry["has_threaded_kernels"] = workload != nullptr && workload->threads_per_gradient != 1;
+    entry["timing_only"] = one.scenario.run.timing_only;
     entry["is_script"] = one.scenario.script.has_value();
     entry["keep_phases"] = one.keep_phases;
     return entry;
@@ -261,6 +262,7 @@ class Sweep {
     for (const run::PlannedRun& one : batch.runs) {
       nb::dict entry = task_of_run(batch, one);
       entry["name"] = name_of_run(batch, one);
+      entry["clients"] = clients(one.scenario);
       entry["seed"] = one.scenario.seed;
       entry["uses_initialization"] = uses_initialization(one.scenario);
       entry["status"] = std::string(to_string(one.state.status));

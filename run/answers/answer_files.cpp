@@ -149,14 +149,19 @@ Value arm_table(const std::string& name, Table set, Table axes) {
   return {std::move(arm), {}};
 }
 
-Table sweep_table(const std::string& base, const std::vector<std::uint64_t>& seeds,
-                  description::Array arms) {
+Table seed_axis(const std::vector<std::uint64_t>& seeds) {
   description::Array values;
   for (const std::uint64_t seed : seeds) values.push_back({static_cast<std::int64_t>(seed), {}});
-  Table axes, sweep;
+  Table axes;
   axes.set("seed", {std::move(values), {}});
+  return axes;
+}
+
+Table sweep_table(const std::string& base, const std::vector<std::uint64_t>& seeds,
+                  description::Array arms) {
+  Table sweep;
   sweep.set("base", {base, {}});
-  sweep.set("axes", {std::move(axes), {}});
+  if (!seeds.empty()) sweep.set("axes", {seed_axis(seeds), {}});
   sweep.set("arms", {std::move(arms), {}});
   return sweep;
 }

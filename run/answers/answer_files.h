@@ -48,7 +48,8 @@ description::Document derived_document(description::Table root, const std::strin
 /// Returns one of a sweep's [[arms]]. Each entry of `set` replaces the whole value of its key.
 description::Value arm_table(const std::string& name, description::Table set,
                              description::Table axes = {});
-/// Returns a sweep that runs the arms with each of the seeds.
+description::Table seed_axis(const std::vector<std::uint64_t>& seeds);
+/// Returns a sweep that runs the arms with each of the seeds, if any are given.
 description::Table sweep_table(const std::string& base, const std::vector<std::uint64_t>& seeds,
                                description::Array arms);
 

@@ -101,6 +101,7 @@ std::int64_t memory_budget(const scenarios::Scenario& scenario) {
 }
 
 void check_workload_memory(const scenarios::Scenario& scenario, std::int64_t bytes) {
+  if (!exceeds_budget(scenario, bytes, base::resident_bound())) return;
   const std::int64_t resident = base::resident_memory();
   if (!exceeds_budget(scenario, bytes, resident)) return;
   const bool is_quadratic = std::holds_alternative<models::QuadraticConfig>(scenario.workload);

@@ -17,6 +17,7 @@
 #include "base/joined.h"
 #include "base/quantity.h"
 #include "run/answers/answer_files.h"
+#include "run/compare/lookahead.h"
 #include "run/compare/search.h"
 
 namespace consim::run {
@@ -43,7 +44,7 @@ class ComparisonWriter {
     Lines sentences = design_.has_budget() ? on_budget() : to_target();
     sentences.push_back(
         fmt::format("The times assume {}, and include a final average where the nodes end apart.",
-                    collective_text(answer_.reference.method.scenario.cluster.network.collective,
+                    collective_text(answer_.reference.method->scenario.cluster.network.collective,
                                     trials_.collective())));
     return sentences;
   }
@@ -66,7 +67,7 @@ class ComparisonWriter {
       caveats.push_back(
           fmt::format("{} leads by its shorter run, not by faster steps. That can be luck near the "
                       "target; more seeds and closer lengths would tell.",
-                      best_.method.name));
+                      best_.method->name));
     add_notes_of_runs(caveats);
     caveats.insert(caveats.end(), answer_.notes.begin(), answer_.notes.end());
     const auto [runs, lengths] = trials_.effort();
@@ -91,7 +92,7 @@ class ComparisonWriter {
                                 "difference", "time [s]", "speedup", "traffic", "result"}};
     for (const MethodAnswer& row : answer_.methods) {
       Lines& cells = rows.emplace_back(rows.front().size(), "-");
-      cells.front() = row.method.name;
+      cells.front() = row.method->name;
       cells.back() = status_name(row);
       if (std::isfinite(row.least_seconds)) cells[5] = "≥ " + cell_text(row.least_seconds);
       if (!row.measured) continue;
@@ -162,7 +163,7 @@ class ComparisonWriter {
     for (const MethodAnswer& row : answer_.methods) {
       if (!row.measured) continue;
       analysis::Curve& curve =
-          chart.curves[0].emplace_back(analysis::Curve{chart.labels.emplace_back(row.method.name)});
+          chart.curves[0].emplace_back(analysis::Curve{chart.labels.emplace_back(row.method->name)});
       for (std::size_t i = 0; i < row.measured->curve_values.size(); ++i) {
         if (!std::isfinite(row.measured->curve_values[i])) continue;
         curve.x.push_back(row.measured->curve_seconds[i]);
@@ -186,10 +187,10 @@ class ComparisonWriter {
         {"metric", metric_name(answer_)},
         {"goal", answer_.is_highest_best ? "highest" : "lowest"},
         {"tolerance", answer_.tolerance},
-        {"baseline", answer_.reference.method.name},
+        {"baseline", answer_.reference.method->name},
         {"reference", answer_.reference.value},
-        {"winner", best_.status == MethodStatus::kWinner ? Object(best_.method.name) : Object()},
-        {"recommended", best_.method.name},
+        {"winner", best_.status == MethodStatus::kWinner ? Object(best_.method->name) : Object()},
+        {"recommended", best_.method->name},
         {"seconds", best_.measured->first_seconds},
         {"all_reduce", trials_.collective()},
         {"seeds", design_.search_seeds()},
@@ -205,7 +206,7 @@ class ComparisonWriter {
   // A method that was ruled out by its time alone has the notes on that time.
   void add_notes_of_runs(Lines& caveats) const {
     const auto notes_of = [&](const MethodAnswer& row) {
-      return row.measured ? row.measured->notes : trials_.timing_notes(row.method);
+      return row.measured ? row.measured->notes : trials_.timing_notes(*row.method);
     };
     std::set<std::string> seen;
     for (const MethodAnswer& row : answer_.methods)
@@ -233,7 +234,7 @@ class ComparisonWriter {
   nlohmann::ordered_json method_json(const MethodAnswer& row) const {
     const Measured runs = row.measured.value_or(
         Measured{.rate = results::kNone, .cost = {results::kNone, results::kNone}});
-    return {{"name", row.method.name},
+    return {{"name", row.method->name},
             {"result", status_name(row)},
             {"learning_rate", runs.rate},
             {"rate_at_edge", row.is_rate_at_edge},
@@ -257,7 +258,7 @@ class ComparisonWriter {
   std::string names_where(const auto& applies) const {
     Lines names;
     for (const MethodAnswer& row : answer_.methods)
-      if (std::invoke(applies, row)) names.push_back(row.method.name);
+      if (std::invoke(applies, row)) names.push_back(row.method->name);
     return listed(names);
   }
 
@@ -272,7 +273,7 @@ class ComparisonWriter {
 
   Lines to_target() const {
     const MethodAnswer &reference = answer_.reference, &baseline = answer_.baseline();
-    const std::string& name = baseline.method.name;
+    const std::string& name = baseline.method->name;
     Lines sentences = {
         fmt::format("Tuned, {} reaches a {} of {} in {} steps. The target is to be worse by at "
                     "most {}. Its own shortest run that meets it has {} steps, and takes {} s.",
@@ -292,7 +293,7 @@ class ComparisonWriter {
         fmt::format("The {} is {}, with {} steps at a learning rate of {:g}. It takes {} s, a "
                     "speedup of {:.2f} over {}.",
                     best_.status == MethodStatus::kTie ? "recommendation" : "winner",
-                    best_.method.name, best_.measured->steps, best_.measured->rate,
+                    best_.method->name, best_.measured->steps, best_.measured->rate,
                     cell_text(best_.measured->cost.seconds), speedup(best_), name));
     sentences.push_back(fmt::format(
         "{} fresh seeds confirm that it reaches the target ({}){}.", best_.measured->values.size(),
@@ -308,7 +309,7 @@ class ComparisonWriter {
     Lines sentences = {fmt::format("Within {}, {} takes {} steps, and reaches a {} of {}.",
                                    design_.time ? design_.options.time + " of simulated time"
                                                 : design_.options.traffic + " of traffic",
-                                   baseline.method.name, baseline.measured->steps,
+                                   baseline.method->name, baseline.measured->steps,
                                    metric_name(answer_), with_unit(baseline.value))};
     if (best_.status == MethodStatus::kTie)
       sentences.push_back(fmt::format(
@@ -317,11 +318,11 @@ class ComparisonWriter {
     if (&best_ == &baseline)
       sentences.push_back(
           fmt::format("The search found no method better than {}, so it is the recommendation.",
-                      baseline.method.name));
+                      baseline.method->name));
     else
       sentences.push_back(fmt::format(
           "The {} is {}, with {} steps at a learning rate of {:g}. It reaches {} ({}).",
-          best_.status == MethodStatus::kTie ? "recommendation" : "winner", best_.method.name,
+          best_.status == MethodStatus::kTie ? "recommendation" : "winner", best_.method->name,
           best_.measured->steps, best_.measured->rate, with_unit(best_.value), gain_text(best_)));
     return sentences;
   }
@@ -334,17 +335,19 @@ class ComparisonWriter {
 
 }  // namespace
 
-ComparisonReport compare_methods(const ComparisonDesign& design, const fs::path& folder,
-                                 const ExecuteTrials& execute) {
+ComparisonReport compare_methods(const ComparisonDesign& given, const fs::path& folder,
+                                 const ExecuteTrials& execute, const std::function<int()>& jobs) {
   for (const char* name :
        {"comparison.json", "recommended.toml", "comparison.tex", "comparison.svg"})
-    require_own(folder / name, kComparison, design.file);
-  ComparisonTrials trials(design, folder, execute);
-  const ComparisonAnswer answer = search_methods(design, trials);
+    require_own(folder / name, kComparison, given.file);
+  ComparisonTrials trials(given, folder, execute);
+  const ComparisonDesign design =
+      with_all_methods(given, trials.length(), trials.communication_ratio());
+  const ComparisonAnswer answer = search_with_lookahead(design, trials, jobs);
   const ComparisonWriter writer(design, trials, answer);
   const MethodAnswer& best = answer.methods.front();
   write_own(folder / "recommended.toml", kComparison,
-            recommendation(writer.summary(), trials.scenario_of(best.method, *best.measured)));
+            recommendation(writer.summary(), trials.scenario_of(*best.method, *best.measured)));
   write_own(folder / "comparison.tex", kComparison, writer.latex());
   write_own(folder / "comparison.svg", kComparison, draw(writer.figure()));
   write_own(folder / "comparison.json", kComparison, writer.json());

@@ -3,7 +3,7 @@
 // sweep.
 //
 //   const ComparisonDesign design = design_comparison(load_methods({.file = "a.toml"}), {});
-//   fmt::print("{}", compare_methods(design, "results", execute).text);
+//   fmt::print("{}", compare_methods(design, "results", execute, [] { return 8; }).text);
 //
 // A comparison has no state besides the results of its trials (trials.h). It therefore resumes,
 // moves and runs on several machines as a sweep does. Each call replaces these files in its folder:
@@ -16,6 +16,7 @@
 #pragma once
 
 #include <filesystem>
+#include <functional>
 #include <string>
 
 #include "run/compare/design.h"
@@ -28,7 +29,8 @@ struct ComparisonReport {
   std::string json;  ///< the object that docs/json.md describes
 };
 
-ComparisonReport compare_methods(const ComparisonDesign& design,
-                                 const std::filesystem::path& folder, const ExecuteTrials& execute);
+/// `jobs` returns the number of runs that `execute` could start at once (lookahead.h).
+ComparisonReport compare_methods(const ComparisonDesign& given, const std::filesystem::path& folder,
+                                 const ExecuteTrials& execute, const std::function<int()>& jobs);
 
 }  // namespace consim::run

@@ -246,6 +246,8 @@ ComparisonDesign design_comparison(GivenMethods given, ComparisonOptions options
   return design;
 }
 
+namespace {
+
 std::vector<Method> default_methods(const ComparisonDesign& design, const GivenLength& length,
                                     double ratio, std::vector<std::string>& notes) {
   // The period is the first power of 4 at which averaging adds at most a tenth to the time.
@@ -277,11 +279,35 @@ std::vector<Method> default_methods(const ComparisonDesign& design, const GivenL
     } catch (const base::InputError& error) {
       const base::Problem& problem = error.problems().front();
       notes.push_back(
-          fmt::format("{} wasn't tried ({}: {}).", method.name, problem.key, problem.what));
+          fmt::format("{} wasn't tried ({}: {})", method.name, problem.key, problem.what));
       return true;
     }
   });
   return all;
+}
+
+void note_other_problem(const Method& method, const Method& baseline,
+                        std::vector<std::string>& notes) {
+  std::vector<std::string> keys;
+  for (const scenarios::Difference& one : differences(baseline.scenario, method.scenario))
+    if (one.key.starts_with("workload.") || one.key.starts_with("cluster.") ||
+        one.key == "topology.nodes")
+      keys.push_back(one.key);
+  if (!keys.empty())
+    notes.push_back(
+        fmt::format("{} has another workload or cluster than the baseline: it differs in {}",
+                    method.name, listed(keys)));
+}
+
+}  // namespace
+
+ComparisonDesign with_all_methods(ComparisonDesign design, const GivenLength& length,
+                                  double ratio) {
+  if (design.options.defaults)
+    design.methods.append_range(default_methods(design, length, ratio, design.notes));
+  for (const Method& method : design.methods)
+    note_other_problem(method, design.methods.front(), design.notes);
+  return design;
 }
 
 Scenario stretched(const Method& method, const GivenLength& length, std::int64_t steps,

@@ -26,7 +26,7 @@
 namespace consim::run {
 
 inline constexpr const char* kDdpName = "ddp";
-inline constexpr std::size_t kMaxDefaultMethods = 9;  ///< that default_methods() returns
+inline constexpr std::size_t kMaxDefaultMethods = 9;  ///< that with_all_methods() adds
 
 /// The question of a comparison. Each member is the option of the same name.
 struct ComparisonOptions : CriterionOptions {
@@ -77,10 +77,10 @@ struct ComparisonDesign {
   Tolerance tolerance;
   std::string file;
   scenarios::Scenario base;
-  std::vector<Method> methods;  ///< the baseline first; without the built-in list
+  std::vector<Method> methods;  ///< the baseline first
   std::optional<base::Duration> time = {};
   std::optional<base::Bytes> traffic = {};
-  std::vector<std::string> notes = {};  ///< GivenMethods::notes
+  std::vector<std::string> notes = {};  ///< sentences without their period
 
   bool has_budget() const { return time || traffic; }
   std::vector<std::uint64_t> search_seeds() const;
@@ -98,10 +98,10 @@ struct GivenLength {
   double steps_per_epoch = 1;
 };
 
-/// Returns the built-in methods, except those whose names the design has. `ratio` is the baseline's
-/// communication time over its compute time. A note names each method that the scenario rules out.
-std::vector<Method> default_methods(const ComparisonDesign& design, const GivenLength& length,
-                                    double ratio, std::vector<std::string>& notes);
+/// Adds the built-in methods that the options ask for, except those whose names the design has.
+/// `ratio` is the baseline's communication time over its compute time. Notes name the methods that
+/// the scenario rules out, and those with another workload or cluster than the baseline.
+ComparisonDesign with_all_methods(ComparisonDesign design, const GivenLength& length, double ratio);
 
 /// Returns the method's scenario with this many steps and this peak learning rate.
 scenarios::Scenario stretched(const Method& method, const GivenLength& length, std::int64_t steps,

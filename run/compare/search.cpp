@@ -6,15 +6,14 @@
 #include <cmath>
 #include <map>
 #include <numeric>
+#include <ranges>
 #include <tuple>
 #include <utility>
 
 #include "analysis/statistics.h"
-#include "analysis/training_faults.h"
 #include "analysis/verdict.h"
 #include "base/errors.h"
 #include "run/answers/answer_files.h"
-#include "scenarios/loading/load.h"
 
 namespace consim::run {
 namespace {
@@ -38,17 +37,13 @@ struct TunedRate {
 
 class MethodSearch {
  public:
-  MethodSearch(const ComparisonDesign& design, ComparisonTrials& trials)
+  MethodSearch(const ComparisonDesign& design, Trials& trials)
       : design_(design), trials_(trials), baseline_(design.methods.front()) {}
 
   ComparisonAnswer answer() && {
     for (const std::string& note : design_.notes) note_once(note + ".");
-    std::vector<Method> others(design_.methods.begin() + 1, design_.methods.end());
-    if (design_.options.defaults)
-      for (Method& method :
-           default_methods(design_, trials_.length(), trials_.communication_ratio(), answer_.notes))
-        others.push_back(std::move(method));
-    for (Method& method : others) note_other_problem(method);
+    std::vector<const Method*> others;
+    for (const Method& method : design_.methods | std::views::drop(1)) others.push_back(&method);
     if (design_.has_budget())
       compare_on_budget(others);
     else
@@ -59,18 +54,6 @@ class MethodSearch {
  private:
   void note_once(const std::string& note) {
     if (std::ranges::count(answer_.notes, note) == 0) answer_.notes.push_back(note);
-  }
-
-  void note_other_problem(const Method& method) {
-    std::vector<std::string> keys;
-    for (const scenarios::Difference& one : differences(baseline_.scenario, method.scenario))
-      if (one.key.starts_with("workload.") || one.key.starts_with("cluster.") ||
-          one.key == "topology.nodes")
-        keys.push_back(one.key);
-    if (!keys.empty())
-      note_once(
-          fmt::format("{} has another workload or cluster than the baseline: it differs in {}.",
-                      method.name, listed(keys)));
   }
 
   // ---- Tuning
@@ -133,7 +116,7 @@ class MethodSearch {
 
   // Returns whether they show that the method is no worse than the reference, within the tolerance.
   bool test(MethodAnswer& row, std::int64_t steps, const TunedRate& tuned) {
-    row.measured = trials_.measure(row.method, steps, tuned.rate);
+    row.measured = trials_.measure(*row.method, steps, tuned.rate);
     row.is_rate_at_edge = tuned.is_at_edge;
     row.value = mean_of(row.measured->values);
     ++row.attempts;
@@ -159,15 +142,14 @@ class MethodSearch {
     answer_.set_tolerance(design_.tolerance, climbed.scores.front());  // until the fresh seeds tell
     reference_ = with_all_seeds(baseline_, steps, climbed);
     require(std::isfinite(mean_of(reference_.scores)), "diverges at all rates that were tried");
-    const results::ResultFile first = trials_.search_result(baseline_, steps, reference_.rate);
-    require(!analysis::stays_at_chance(first), "stays at chance accuracy");
+    require(!trials_.stays_at_chance(baseline_, steps, reference_.rate), "stays at chance accuracy");
     for (const Method& method : design_.methods)
       if (method.has_own_loss && measure_of(answer_.metric).score == results::Score::kLoss)
         design_.options.reject("metric",
                                fmt::format("{} has its own loss, so its {} isn't comparable",
                                            method.name, answer_.metric.column),
                                "expected a metric that all methods share, such as one of metrics=");
-    MethodAnswer& row = answer_.reference = {baseline_};
+    MethodAnswer& row = answer_.reference = {&baseline_};
     row.measured = trials_.measure(baseline_, steps, reference_.rate);
     const double value = mean_of(row.measured->values);
     require(std::isfinite(value),
@@ -253,7 +235,7 @@ class MethodSearch {
     const std::vector<std::int64_t> all = all_lengths();
     std::vector<std::int64_t> lengths = all;
     lengths.resize(count_in_time(method, all, most_seconds));
-    MethodAnswer row{method};
+    MethodAnswer row{&method};
     for (std::size_t i = first_hope(method, lengths); i < lengths.size(); ++i) {
       const std::optional<TunedRate> tuned = passes(method, lengths[i]);
       if (!tuned) continue;
@@ -263,8 +245,8 @@ class MethodSearch {
         undecided_.emplace(method.name, row);
     }
     if (lengths.size() == all.size())
-      return {.method = method, .status = MethodStatus::kMissed, .attempts = row.attempts};
-    return {.method = method,
+      return {.method = &method, .status = MethodStatus::kMissed, .attempts = row.attempts};
+    return {.method = &method,
             .status = MethodStatus::kRuledOut,
             .least_seconds = trials_.least_seconds(method, all[lengths.size()]),
             .attempts = row.attempts};
@@ -279,10 +261,10 @@ class MethodSearch {
     return lengths;
   }
 
-  void race_to_target(std::vector<Method> others) {
-    std::map<std::string, double> pace;  // timing comes first, since it finds invalid methods soon
-    for (const Method& method : others) pace[method.name] = pace_of(method);
-    std::ranges::stable_sort(others, {}, [&](const Method& method) { return pace[method.name]; });
+  void race_to_target(std::vector<const Method*> others) {
+    std::map<const Method*, double> pace;  // timing comes first, since it finds invalid methods soon
+    for (const Method* method : others) pace[method] = pace_of(*method);
+    std::ranges::stable_sort(others, {}, [&](const Method* method) { return pace[method]; });
     set_reference(trials_.length().steps);
     std::vector<MethodAnswer>& rows = answer_.methods = {shortest_run(baseline_, INFINITY)};
     const auto seconds = [](const MethodAnswer& row) {
@@ -291,8 +273,8 @@ class MethodSearch {
     const auto tie_limit = [&] {
       return kTieFactor * seconds(*std::ranges::min_element(rows, {}, seconds));
     };
-    for (const Method& method : others)
-      rows.push_back(shortest_run(method, design_.options.complete ? INFINITY : tie_limit()));
+    for (const Method* method : others)
+      rows.push_back(shortest_run(*method, design_.options.complete ? INFINITY : tie_limit()));
     std::ranges::stable_sort(rows, {}, [&](const MethodAnswer& row) {
       return std::tuple(seconds(row), row.status, std::fmax(row.least_seconds, 0));
     });
@@ -354,26 +336,26 @@ class MethodSearch {
     return std::nullopt;
   }
 
-  void compare_on_budget(const std::vector<Method>& others) {
+  void compare_on_budget(const std::vector<const Method*>& others) {
     std::vector<std::pair<const Method*, std::int64_t>> lengths = {
         {&baseline_, budget_length(baseline_).value_or(0)}};
     if (lengths.front().second == 0)
       design_.options.reject(design_.time ? "time" : "traffic",
                              "is too small for any run of the baseline " + baseline_.name,
                              "expected a larger budget, or another baseline");
-    for (const Method& method : others)
-      if (const auto steps = budget_length(method)) lengths.emplace_back(&method, *steps);
+    for (const Method* method : others)
+      if (const auto steps = budget_length(*method)) lengths.emplace_back(method, *steps);
     set_reference(lengths.front().second);
     std::map<std::string, double> score;
     for (const auto& [method, steps] : lengths) {
-      MethodAnswer& row = answer_.methods.emplace_back(MethodAnswer{*method});
+      MethodAnswer& row = answer_.methods.emplace_back(MethodAnswer{method});
       const TunedRate tuned = steps == 0 ? TunedRate{0, {-INFINITY}}
                               : method == &baseline_
                                   ? reference_
                                   : with_all_seeds(*method, steps, climb(*method, steps));
       if (std::isfinite(mean_of(tuned.scores))) test(row, steps, tuned);
       if (!std::isfinite(row.value))
-        row = {*method, steps == 0 ? MethodStatus::kTooCostly : MethodStatus::kDiverged};
+        row = {method, steps == 0 ? MethodStatus::kTooCostly : MethodStatus::kDiverged};
       else if (const double share = budget_share(row.measured->cost); share > 1.02)
         note_once(fmt::format(
             "The cost of {} depends on its training, and came to {:.2f} times the budget.",
@@ -381,7 +363,7 @@ class MethodSearch {
       score[method->name] = row.measured ? mean_of(tuned.scores) : -INFINITY;
     }
     award_by_accuracy(*std::ranges::max_element(
-        answer_.methods, {}, [&](const MethodAnswer& row) { return score[row.method.name]; }));
+        answer_.methods, {}, [&](const MethodAnswer& row) { return score[row.method->name]; }));
   }
 
   // A method is behind if it is harmful against the leader, or against one that has proved better.
@@ -403,13 +385,13 @@ class MethodSearch {
     // them.
     std::ranges::stable_sort(rows, {}, [&](const MethodAnswer& row) {
       return std::pair(row.status,
-                       row.status == MethodStatus::kTie && row.method.name != leader.method.name);
+                       row.status == MethodStatus::kTie && row.method != leader.method);
     });
   }
 
   const ComparisonDesign& design_;
-  ComparisonTrials& trials_;
-  Method baseline_;
+  Trials& trials_;
+  const Method& baseline_;
   TunedRate reference_;
   std::map<std::string, MethodAnswer> undecided_;  ///< each method's first such attempt
   ComparisonAnswer answer_;
@@ -418,8 +400,7 @@ class MethodSearch {
 }  // namespace
 
 const MethodAnswer& ComparisonAnswer::baseline() const {
-  return *std::ranges::find(methods, reference.method.name,
-                            [](const MethodAnswer& row) { return row.method.name; });
+  return *std::ranges::find(methods, reference.method, &MethodAnswer::method);
 }
 
 SearchEffort usual_effort(const ComparisonDesign& design) {
@@ -434,7 +415,7 @@ SearchEffort usual_effort(const ComparisonDesign& design) {
   return {methods, least, least * static_cast<double>(methods)};
 }
 
-ComparisonAnswer search_methods(const ComparisonDesign& design, ComparisonTrials& trials) {
+ComparisonAnswer search_methods(const ComparisonDesign& design, Trials& trials) {
   return MethodSearch(design, trials).answer();
 }
 

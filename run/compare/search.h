@@ -48,7 +48,7 @@ enum class MethodStatus : std::uint8_t {
 };
 
 struct MethodAnswer {
-  Method method;
+  const Method* method = nullptr;  ///< one of the design's
   MethodStatus status = MethodStatus::kBehind;
   std::optional<Measured> measured = {};
   double value = results::kNone;  ///< the mean over the fresh seeds
@@ -68,7 +68,8 @@ struct ComparisonAnswer : Criterion {
   const MethodAnswer& baseline() const;
 };
 
-ComparisonAnswer search_methods(const ComparisonDesign& design, ComparisonTrials& trials);
+/// Searches the methods that `design` lists; see with_all_methods().
+ComparisonAnswer search_methods(const ComparisonDesign& design, Trials& trials);
 
 /// The cost of a search, in trainings of the scenario's length.
 struct SearchEffort {

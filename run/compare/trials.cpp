@@ -7,12 +7,14 @@
 #include <utility>
 #include <variant>
 
+#include "analysis/training_faults.h"
 #include "base/description/document.h"
 #include "base/errors.h"
 #include "base/hash.h"
 #include "base/option_names.h"
 #include "run/answers/answer_files.h"
 #include "run/assembly/assemble.h"
+#include "run/inputs/stored_run.h"
 #include "run/result_header.h"
 #include "run/timing/retiming.h"
 #include "scenarios/loading/load.h"
@@ -29,6 +31,7 @@ using scenarios::Scenario;
 
 constexpr std::int64_t kCurvePoints = 10;
 constexpr std::int64_t kMaxValidationSamples = 5000;
+constexpr double kFlopsPerWorker = 2e7;  // of a gradient; with fewer, workers wait for each other
 
 std::string short_hash(const std::string& text) {
   base::Hash64 hash;
@@ -89,6 +92,16 @@ ResultFile read_trial(const fs::path& path) {
   return file;
 }
 
+// Whether the folder has this training, with any seed, as a run that recorded every step.
+bool has_all_steps(const fs::path& path) {
+  const std::string name = path.filename(), arm = name.substr(0, name.rfind('=') + 1);
+  std::error_code absent;
+  for (const fs::path& other : fs::directory_iterator(path.parent_path(), absent))
+    if (other.extension() == ".h5" && other.filename().string().starts_with(arm))
+      return StoredRun(results::read_description(other)).scenario().run.record_every_steps == 1;
+  return false;
+}
+
 RunCost cost_of(const ResultFile& file) {
   const analysis::Quantity bytes = analysis::parse_quantity("phases/bytes_sent:sum");
   return {file.summary.totals.simulated_seconds, quantity_of(file, bytes).value_or(results::kNone)};
@@ -144,9 +157,22 @@ void add_to_curve(Measured& measured, const analysis::Course& course, const Resu
 
 }  // namespace
 
+std::vector<TrialRun> trial_runs(const Method& method, TrialKind kind, std::int64_t steps,
+                                 const std::vector<double>& rates,
+                                 const std::vector<std::uint64_t>& seeds) {
+  std::vector<TrialRun> runs;
+  for (const double rate : rates)
+    for (const std::uint64_t seed : seeds) runs.push_back({&method, kind, steps, rate, seed});
+  return runs;
+}
+
 ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path folder,
                                    ExecuteTrials execute)
-    : design_(design), folder_(std::move(folder)), execute_(std::move(execute)) {
+    : design_(design),
+      folder_(std::move(folder)),
+      cluster_folder_(folder_ /
+                      ("cluster-" + short_hash(scenarios::value_of(design.base, "cluster")))),
+      execute_(std::move(execute)) {
   Method plain = design.methods.front();
   if (plain.coupling == Coupling::kBoth) {  // its control can't be timed
     plain.scenario.algorithm.control = {};
@@ -154,7 +180,7 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
       if (phase.algorithm) phase.algorithm->control = {};
   }
   const ResultFile file =
-      read_trial(run(plain, Purpose::kTiming, {{0, 0}}, {design.base.seed}).front());
+      read_trial(timings(plain, 0, {design.base.seed}).front());
   const auto steps = static_cast<double>(file.summary.totals.steps_done);
   length_ = {file.summary.totals.steps_done,
              static_cast<double>(file.steps.back().step) / file.steps.back().epoch};
@@ -167,85 +193,107 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
   if (const auto* workload = std::get_if<scenarios::NetworkWorkload>(&design.base.workload)) {
     const std::int64_t samples =
         std::llround(length_.steps_per_epoch) * workload->batch_size * clients(design.base);
+    const double flops = file.work.per_step.flops +
+                         file.work.per_sample.flops * static_cast<double>(workload->batch_size);
+    cores_per_run_ = static_cast<int>(
+        std::clamp<double>(flops / kFlopsPerWorker, 1, nodes(design.base.topology)));
     validation_samples_ = workload->validation_samples > 0
                               ? workload->validation_samples
                               : std::clamp<std::int64_t>(samples / 5, 1, kMaxValidationSamples);
   }
 }
 
-Scenario ComparisonTrials::scenario_for(const Method& method, Purpose purpose,
-                                        const Trial& trial) const {
-  Scenario scenario =
-      trial.steps == 0 ? method.scenario : stretched(method, length_, trial.steps, trial.rate);
-  scenario.name = method.name;
+Scenario ComparisonTrials::scenario_for(const TrialRun& trial) const {
+  const auto& [method, kind, steps, rate, seed] = trial;
+  Scenario scenario = steps == 0 ? method->scenario : stretched(*method, length_, steps, rate);
+  scenario.name = method->name;
   scenarios::RunConfig& run = scenario.run;
-  if (purpose == Purpose::kTiming) {
+  if (kind == TrialKind::kTiming) {
     run.timing_only = true;
     scenario.output = {};
-  } else if (method.coupling == Coupling::kNone) {
+  } else if (method->coupling == Coupling::kNone) {
     scenario.cluster = any_cluster(scenario.cluster);
   }
-  if (trial.steps == 0) return scenario;
+  if (steps == 0) return scenario;
   if (auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload))
-    workload->validation_samples = purpose == Purpose::kSearch ? validation_samples_ : 0;
-  const std::int64_t interval = (trial.steps + kCurvePoints - 1) / kCurvePoints;
-  run.record_every_steps = purpose == Purpose::kTiming ? interval : 1;
-  if (purpose == Purpose::kTiming) return scenario;
+    workload->validation_samples = kind == TrialKind::kSearch ? validation_samples_ : 0;
+  const std::int64_t interval = (steps + kCurvePoints - 1) / kCurvePoints;
+  run.record_every_steps = kind == TrialKind::kTiming ? interval : 1;
+  if (kind == TrialKind::kTiming) return scenario;
   run.evaluate_every_epochs = 0;
-  run.evaluate_every_steps = purpose == Purpose::kTest ? interval : trial.steps;
+  run.evaluate_every_steps = kind == TrialKind::kTest ? interval : steps;
   if (const std::string& metric = design_.options.metric;
       metric.empty() ||
       measure_of(analysis::parse_quantity(metric)).samples != results::Samples::kLocalTest)
     run.evaluate_local_models = sim::LocalModels::kNever;
+  // The search reads no metrics of steps, but a control may.
+  if (kind == TrialKind::kSearch && method->coupling != Coupling::kBoth && interval > 2 &&
+      !has_all_steps(path_of(trial))) {
+    run.record_every_steps = interval;
+    run.measures_all_steps = false;
+  }
   return scenario;
 }
 
-std::vector<fs::path> ComparisonTrials::run(const Method& method, Purpose purpose,
-                                            const std::vector<Trial>& trials,
-                                            const std::vector<std::uint64_t>& seeds) {
-  const bool is_shared = purpose != Purpose::kTiming && method.coupling == Coupling::kNone;
-  const fs::path directory =
-      folder_ / (is_shared ? "trainings"
-                           : "cluster-" + short_hash(scenarios::value_of(design_.base, "cluster")));
-  TrialSweep next{
-      {.file = directory / "trials.toml", .directory = directory}, method.name, method.arm};
-  next.sweep.is_retimed = is_shared;
-  next.is_timing = purpose == Purpose::kTiming;
+std::string ComparisonTrials::arm_of(const TrialRun& run) const {
+  const std::string end = run.kind == TrialKind::kTiming
+                              ? "timing"
+                              : fmt::format("lr{}{}", rate_label(run.rate),
+                                            run.kind == TrialKind::kTest ? "-test" : "");
+  return fmt::format("{}-{}-{}", file_prefix(run.method->name),
+                     run.steps == 0 ? "whole" : std::to_string(run.steps), end);
+}
+
+fs::path ComparisonTrials::path_of(const TrialRun& run) const {
+  const bool is_shared = run.kind != TrialKind::kTiming && run.method->coupling == Coupling::kNone;
+  return (is_shared ? folder_ / "trainings" : cluster_folder_) /
+         fmt::format("{},seed={}.h5", arm_of(run), run.seed);
+}
+
+void ComparisonTrials::execute(const std::vector<TrialRun>& runs, bool is_optional) {
+  const fs::path directory = path_of(runs.front()).parent_path();
+  TrialSweep next{{.file = directory / "trials.toml", .directory = directory}};
+  next.sweep.is_retimed = directory != cluster_folder_;
+  next.is_timing = runs.front().kind == TrialKind::kTiming;
+  next.is_optional = is_optional;
+  std::vector<std::string> names;
   std::vector<description::Table> documents;
-  for (const Trial& trial : trials)
-    documents.push_back(few_keys(scenario_for(method, purpose, trial)));
-  const std::string source = (design_.file.empty() ? "" : design_.file + ": ") + method.name;
+  std::map<std::string, std::vector<std::uint64_t>> seeds;
+  for (const TrialRun& run : runs) {
+    const std::string arm = arm_of(run);
+    seeds[arm].push_back(run.seed);
+    if (!next.arms.emplace(arm, run.method).second) continue;
+    names.push_back(arm);
+    documents.push_back(few_keys(scenario_for(run)));
+  }
+  const std::string source =
+      (design_.file.empty() ? "" : design_.file + ": ") + runs.front().method->name;
   next.sweep.base = derived_document(take_common(documents), source);
   description::Array arms;
+  for (const std::string& name : names)
+    arms.push_back(arm_table(name, documents[arms.size()], seed_axis(seeds[name])));
+  next.sweep.document = derived_document(sweep_table("trial.toml", {}, std::move(arms)), source);
+  execute_(next);
+  for (const TrialRun& run : runs) executed_.insert(path_of(run));
+}
+
+std::vector<fs::path> ComparisonTrials::run(const std::vector<TrialRun>& runs) {
   std::vector<fs::path> paths;
-  bool is_new = false;
-  for (const Trial& trial : trials) {
-    const std::string length = trial.steps == 0 ? "whole" : std::to_string(trial.steps);
-    const std::string end = purpose == Purpose::kTiming
-                                ? "timing"
-                                : fmt::format("lr{}{}", rate_label(trial.rate),
-                                              purpose == Purpose::kTest ? "-test" : "");
-    const std::string& arm =
-        next.arms.emplace_back(fmt::format("{}-{}-{}", file_prefix(method.name), length, end));
-    arms.push_back(arm_table(arm, documents[arms.size()]));
-    for (const std::uint64_t seed : seeds) {
-      paths.push_back(directory / fmt::format("{},seed={}.h5", arm, seed));
-      is_new |= trained_steps_.emplace(paths.back(), purpose == Purpose::kTiming ? 0 : trial.steps)
-                    .second;
-    }
+  std::vector<TrialRun> missing;
+  for (const TrialRun& run : runs) {
+    const fs::path& path = paths.emplace_back(path_of(run));
+    if (!executed_.contains(path)) missing.push_back(run);
+    if (run.kind != TrialKind::kTiming) trained_steps_.emplace(path, run.steps);
   }
-  next.sweep.document = derived_document(sweep_table("trial.toml", seeds, std::move(arms)), source);
-  if (is_new) execute_(next);
+  if (!missing.empty()) execute(missing);
   return paths;
 }
 
 std::pair<std::size_t, double> ComparisonTrials::effort() const {
-  std::pair<std::size_t, double> sum;
-  for (const auto& [path, steps] : trained_steps_) {
-    sum.first += steps > 0 ? 1 : 0;
-    sum.second += static_cast<double>(steps) / static_cast<double>(length_.steps);
-  }
-  return sum;
+  double lengths = 0;
+  for (const auto& [path, steps] : trained_steps_)
+    lengths += static_cast<double>(steps) / static_cast<double>(length_.steps);
+  return {trained_steps_.size(), lengths};
 }
 
 double ComparisonTrials::value_of(const ResultFile& file) {
@@ -261,11 +309,16 @@ double ComparisonTrials::value_of(const ResultFile& file) {
   return quantity_of(file, criterion_.metric).value_or(results::kNone);
 }
 
+std::vector<fs::path> ComparisonTrials::timings(const Method& method, std::int64_t steps,
+                                                const std::vector<std::uint64_t>& seeds) {
+  const double rate = method.scenario.optimizer.learning_rate.peak;
+  return run(trial_runs(method, TrialKind::kTiming, steps, {rate}, seeds));
+}
+
 std::vector<fs::path> ComparisonTrials::timings(const Method& method, std::int64_t steps) {
   std::vector<std::uint64_t> seeds = design_.fresh_seeds();
   if (!has_random_times(method)) seeds.resize(1);
-  const auto paths =
-      run(method, Purpose::kTiming, {{steps, method.scenario.optimizer.learning_rate.peak}}, seeds);
+  const auto paths = timings(method, steps, seeds);
   timing_notes_[method.name] = read_trial(paths.front()).notes;
   return paths;
 }
@@ -281,7 +334,7 @@ double ComparisonTrials::least_seconds(const Method& method, std::int64_t steps)
 RunCost ComparisonTrials::full_cost(const Method& method, std::int64_t steps, double rate) {
   const std::vector<fs::path> paths =
       method.coupling == Coupling::kBoth
-          ? run(method, Purpose::kSearch, {{steps, rate}}, {design_.base.seed})
+          ? run({{&method, TrialKind::kSearch, steps, rate, design_.base.seed}})
           : timings(method, steps);
   RunCost mean;
   for (const fs::path& path : paths) {
@@ -300,28 +353,31 @@ RunCost ComparisonTrials::full_cost(const Method& method, std::int64_t steps, do
 std::vector<double> ComparisonTrials::scores(const Method& method, std::int64_t steps,
                                              const std::vector<double>& rates,
                                              const std::vector<std::uint64_t>& seeds) {
-  std::vector<Trial> trials;
-  for (const double rate : rates) trials.push_back({steps, rate});
+  const std::vector<TrialRun> runs = trial_runs(method, TrialKind::kSearch, steps, rates, seeds);
+  run(runs);
   std::vector<double> all;
-  for (const fs::path& path : run(method, Purpose::kSearch, trials, seeds)) {
-    const double value = value_of(read_trial(path));
-    all.push_back(std::isfinite(value) ? criterion_.sign() * value : -INFINITY);
-  }
+  for (const TrialRun& one : runs) all.push_back(score_of(one));
   return all;
 }
 
-ResultFile ComparisonTrials::search_result(const Method& method, std::int64_t steps, double rate) {
-  return read_trial(run(method, Purpose::kSearch, {{steps, rate}}, {design_.base.seed}).front());
+double ComparisonTrials::score_of(const TrialRun& run) {
+  const fs::path path = path_of(run);
+  if (scores_.contains(path)) return scores_.at(path);
+  const double value = value_of(read_trial(path));
+  return scores_[path] = std::isfinite(value) ? criterion_.sign() * value : -INFINITY;
+}
+
+bool ComparisonTrials::stays_at_chance(const Method& method, std::int64_t steps, double rate) {
+  return analysis::stays_at_chance(
+      read_trial(path_of({&method, TrialKind::kSearch, steps, rate, design_.base.seed})));
 }
 
 Measured ComparisonTrials::measure(const Method& method, std::int64_t steps, double rate) {
   const std::vector<std::uint64_t> seeds = design_.fresh_seeds();
-  const std::vector<fs::path> trained = run(method, Purpose::kTest, {{steps, rate}}, seeds);
+  const std::vector<fs::path> trained =
+      run(trial_runs(method, TrialKind::kTest, steps, {rate}, seeds));
   const std::vector<fs::path> timed =
-      method.coupling != Coupling::kNone
-          ? trained
-          : run(method, Purpose::kTiming, {{steps, method.scenario.optimizer.learning_rate.peak}},
-                seeds);
+      method.coupling != Coupling::kNone ? trained : timings(method, steps, seeds);
   const double share = 1 / static_cast<double>(seeds.size());
   Measured measured{steps, rate};
   for (std::size_t s = 0; s < seeds.size(); ++s) {
@@ -344,7 +400,7 @@ Measured ComparisonTrials::measure(const Method& method, std::int64_t steps, dou
 }
 
 Scenario ComparisonTrials::scenario_of(const Method& method, const Measured& measured) const {
-  Scenario scenario = scenario_for(method, Purpose::kTest, {measured.steps, measured.rate});
+  Scenario scenario = scenario_for({&method, TrialKind::kTest, measured.steps, measured.rate, 0});
   scenario.cluster = method.scenario.cluster;
   scenario.seed = design_.fresh_seeds().front();
   return scenario;

@@ -1,6 +1,6 @@
 // Runs the trials of a comparison of methods as sweeps, and reads their results.
 //
-//   ComparisonTrials trials(design, "results", execute);        // times the baseline once
+//   ComparisonTrials trials(design, "results", execute);  // times the baseline once
 //   trials.least_seconds(method, 160);
 //   trials.scores(method, 160, {0.2, 0.4}, {1});          // on validation samples
 //   trials.measure(method, 160, 0.4);                     // with fresh seeds, on the test samples
@@ -18,7 +18,9 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -29,10 +31,10 @@ namespace consim::run {
 
 struct TrialSweep {
   scenarios::SweepRequest sweep;  ///< needs no files
-  std::string method;             ///< the name of the method that all its points run
-  std::string arm;                ///< Method::arm, whose custom code they all run
-  std::vector<std::string> arms = {};
+  /// The method of each of its arms, valid while the sweep executes.
+  std::map<std::string, const Method*> arms = {};
   bool is_timing = false;  ///< its runs are quick, and the answer has those notes that matter
+  bool is_optional = false;  ///< nobody sees its InputError
 };
 /// Executes a sweep to its end.
 using ExecuteTrials = std::function<void(const TrialSweep&)>;
@@ -57,66 +59,106 @@ struct Measured {
   std::vector<base::Note> notes = {};                         ///< those of the first seed's runs
 };
 
-class ComparisonTrials {
+/// The experiments that a search can ask for.
+class Trials {
+ public:
+  virtual ~Trials() = default;
+
+  virtual GivenLength length() const = 0;
+  /// Returns the criterion without its tolerance. Requires an earlier call of scores().
+  virtual Criterion criterion() const = 0;
+  /// Returns the mean time of this length with the fresh seeds, without the final average. If only
+  /// a training can tell it (Coupling::kBoth), returns that of the computation, a lower bound.
+  virtual double least_seconds(const Method& method, std::int64_t steps) = 0;
+  /// Returns the cost with a final average, unless the last step has one. `rate` matters
+  /// only for Coupling::kBoth, which is trained with one seed for it.
+  virtual RunCost full_cost(const Method& method, std::int64_t steps, double rate) = 0;
+  /// Returns the metric for each rate and then each seed, with the sign that makes more better, and
+  /// −∞ for a run that has diverged.
+  virtual std::vector<double> scores(const Method& method, std::int64_t steps,
+                                     const std::vector<double>& rates,
+                                     const std::vector<std::uint64_t>& seeds) = 0;
+  virtual Measured measure(const Method& method, std::int64_t steps, double rate) = 0;
+  /// Returns whether the first seed's model, which scores() has trained, is no better than chance.
+  virtual bool stays_at_chance(const Method& method, std::int64_t steps, double rate) = 0;
+};
+
+enum class TrialKind : std::uint8_t { kTiming, kSearch, kTest };
+
+/// One run of a comparison.
+struct TrialRun {
+  const Method* method;
+  TrialKind kind;
+  std::int64_t steps;  ///< 0: as the scenario has it
+  double rate;
+  std::uint64_t seed;
+
+  auto order() const { return std::tie(method->name, kind, steps, rate, seed); }
+  bool operator<(const TrialRun& other) const { return order() < other.order(); }
+};
+/// Returns the runs for each rate and then each seed.
+std::vector<TrialRun> trial_runs(const Method& method, TrialKind kind, std::int64_t steps,
+                                 const std::vector<double>& rates,
+                                 const std::vector<std::uint64_t>& seeds);
+
+class ComparisonTrials final : public Trials {
  public:
   /// `design` must outlive it.
   ComparisonTrials(const ComparisonDesign& design, std::filesystem::path folder,
                    ExecuteTrials execute);
 
-  const GivenLength& length() const { return length_; }
-  /// Returns the baseline's communication time over its compute time.
-  double communication_ratio() const { return ratio_; }
-  const std::string& collective() const { return collective_; }
-  std::int64_t validation_samples() const { return validation_samples_; }
-  /// Returns the criterion without its tolerance. Requires an earlier call of scores().
-  const Criterion& criterion() const { return criterion_; }
-  /// Returns the number of trainings so far, and their steps in multiples of the given length.
-  std::pair<std::size_t, double> effort() const;
-
-  /// Returns the mean time of this length with the fresh seeds, without the final average. If only
-  /// a training can tell it (Coupling::kBoth), returns that of the computation, a lower bound.
-  double least_seconds(const Method& method, std::int64_t steps);
-  /// Returns the cost with a final average, unless the last step has one. `rate` matters
-  /// only for Coupling::kBoth, which is trained with one seed for it.
-  RunCost full_cost(const Method& method, std::int64_t steps, double rate);
-  /// Returns the metric for each rate and then each seed, with the sign that makes more better, and
-  /// −∞ for a run that has diverged.
+  GivenLength length() const override { return length_; }
+  Criterion criterion() const override { return criterion_; }
+  double least_seconds(const Method& method, std::int64_t steps) override;
+  RunCost full_cost(const Method& method, std::int64_t steps, double rate) override;
   std::vector<double> scores(const Method& method, std::int64_t steps,
                              const std::vector<double>& rates,
-                             const std::vector<std::uint64_t>& seeds);
-  Measured measure(const Method& method, std::int64_t steps, double rate);
+                             const std::vector<std::uint64_t>& seeds) override;
+  Measured measure(const Method& method, std::int64_t steps, double rate) override;
+  bool stays_at_chance(const Method& method, std::int64_t steps, double rate) override;
+
+  /// Returns the baseline's communication time over its compute time.
+  double communication_ratio() const { return ratio_; }
+  /// Returns the number of cores that one training keeps busy.
+  int cores_per_run() const { return cores_per_run_; }
+  const std::string& collective() const { return collective_; }
+  std::int64_t validation_samples() const { return validation_samples_; }
+  /// Returns the number of trainings that the search has asked for, and their steps in multiples of
+  /// the given length.
+  std::pair<std::size_t, double> effort() const;
   /// Returns the notes of a method's latest timing-only run, if it has one.
   std::vector<base::Note> timing_notes(const Method& method) const;
   /// Returns the scenario that repeats the first of these runs on the real cluster.
   scenarios::Scenario scenario_of(const Method& method, const Measured& measured) const;
-  /// Returns the first search run with these values, which scores() has executed.
-  results::ResultFile search_result(const Method& method, std::int64_t steps, double rate);
+
+  std::filesystem::path path_of(const TrialRun& run) const;
+  /// Executes runs of one folder as a sweep, without counting them in effort().
+  void execute(const std::vector<TrialRun>& runs, bool is_optional = false);
+  /// Returns the entry of scores() for a run that was executed.
+  double score_of(const TrialRun& run);
 
  private:
-  enum class Purpose : std::uint8_t { kTiming, kSearch, kTest };
-  struct Trial {
-    std::int64_t steps;  ///< 0: as the scenario has it
-    double rate;
-  };
-
-  scenarios::Scenario scenario_for(const Method& method, Purpose purpose, const Trial& trial) const;
-  /// Returns the results' paths by trial and then by seed.
-  std::vector<std::filesystem::path> run(const Method& method, Purpose purpose,
-                                         const std::vector<Trial>& trials,
-                                         const std::vector<std::uint64_t>& seeds);
+  scenarios::Scenario scenario_for(const TrialRun& run) const;
+  std::string arm_of(const TrialRun& run) const;
+  /// Executes those of the runs that this call hasn't yet, and returns the results' paths.
+  std::vector<std::filesystem::path> run(const std::vector<TrialRun>& runs);
+  std::vector<std::filesystem::path> timings(const Method& method, std::int64_t steps,
+                                             const std::vector<std::uint64_t>& seeds);
   std::vector<std::filesystem::path> timings(const Method& method, std::int64_t steps);
   double value_of(const results::ResultFile& file);
 
   const ComparisonDesign& design_;
-  std::filesystem::path folder_;
+  std::filesystem::path folder_, cluster_folder_;
   ExecuteTrials execute_;
   GivenLength length_;
   double ratio_ = 0, step_seconds_ = 0;
+  int cores_per_run_ = 1;
   std::string collective_;
   std::int64_t validation_samples_ = 0;
   Criterion criterion_;
-  std::map<std::filesystem::path, std::int64_t>
-      trained_steps_;  ///< of every run so far; 0 if timing-only
+  std::set<std::filesystem::path> executed_;
+  std::map<std::filesystem::path, double> scores_;
+  std::map<std::filesystem::path, std::int64_t> trained_steps_;  ///< of the trainings asked for
   std::map<std::string, std::vector<base::Note>> timing_notes_;  ///< by method
 };
 

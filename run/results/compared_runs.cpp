@@ -320,6 +320,16 @@ void note_overshoot(const std::vector<ComparedRun>& runs, bool is_time,
   }
 }
 
+// The copies of a script are compared by their values, and budgets by what the runs have used.
+ComparedRun read_run(const fs::path& path, const std::optional<results::Groups>& groups) {
+  const auto whole = [&] { return results::read_result(path, results::Contents::kWithoutEvents); };
+  ComparedRun run{groups ? results::read_groups(path, *groups) : whole(), {}};
+  run.scenario = scenarios::stored_scenario(run.file.scenario, path.string());
+  if (groups && (run.scenario.script || run.scenario.run.stop_when != sim::StopWhen{}))
+    run.file = whole();
+  return run;
+}
+
 // See run/compare/trials.h.
 bool is_shared_training(const ComparedRun& run) {
   const std::filesystem::path folder =
@@ -424,15 +434,14 @@ std::string config_of(const ComparedRun& run) {
   return config;
 }
 
-std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, const Notify& note) {
+std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, const Notify& note,
+ const std::optional<results::Groups>& groups) {
   ResultFiles files = result_files(given);
   std::vector<ComparedRun> runs;
   std::vector<base::Problem> problems, left_out;
   for (const fs::path& file : files.paths) {
     try {
-      results::ResultFile result = results::read_result(file, results::Contents::kWithoutEvents);
-      scenarios::Scenario scenario = scenarios::stored_scenario(result.scenario, file.string());
-      runs.push_back({std::move(result), std::move(scenario)});
+      runs.push_back(read_run(file, groups));
     } catch (const base::InputError& error) {
       std::vector<base::Problem>& all = files.in_folders.contains(file) ? left_out : problems;
       all.insert(all.end(), error.problems().begin(), error.problems().end());

@@ -13,6 +13,7 @@
 #include <filesystem>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -43,8 +44,9 @@ using Notify = std::function<void(const std::string&)>;
 
 /// Reads the given result files and, in name order, those in the given folders. Pilot runs and
 /// unreadable files in a folder are skipped with a note. Throws InputError with the problems of all
-/// named files, and for a folder without results.
-std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, const Notify& note);
+/// named files, and for a folder without results. Given `groups`, the files may lack all others.
+std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, const Notify& note,
+                                       const std::optional<results::Groups>& groups = {});
 
 /// Removes the duplicates in each cell, and returns a note for each. Throws InputError if two
 /// finished results of the same run differ. O(runs · log(runs)).

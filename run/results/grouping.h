@@ -28,7 +28,8 @@ enum class ResultParts : std::uint8_t { kSeparate, kJoined };
 /// Reads the runs (compared_runs.h), assigns them to cells by the values of `keys`, and drops the
 /// duplicates in each cell. Without a key for the rows, all runs share a cell.
 std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const ComparedKeys& keys,
-                                   const Notify& note, ResultParts parts = ResultParts::kSeparate);
+                                   const Notify& note, ResultParts parts = ResultParts::kSeparate,
+ const std::optional<results::Groups>& groups = {});
 
 /// Returns the results of all parts of the runs.
 analysis::ResultFiles compared_files(const std::vector<ComparedRun>& runs);

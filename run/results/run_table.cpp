@@ -123,8 +123,13 @@ RunTable tabulate(TableRequest options, const Notify& note) {
   if (std::ranges::count(kTableFormats, options.format) == 0)
     reject_argument("--format", fmt::format("found \"{}\"", options.format),
                     "expected text, csv, markdown or latex");
-  std::vector<ComparedRun> runs = read_runs(
-      options.results, {options.rows.empty() ? "name" : options.rows, options.columns}, note);
+  std::vector<std::string> read = options.values;
+  if (read.empty()) read = {analysis::kScores.front()};
+  for (const std::string& key : {options.rows, options.columns})
+    if (!key.empty()) read.push_back(key);
+  std::vector<ComparedRun> runs =
+      read_runs(options.results, {options.rows.empty() ? "name" : options.rows, options.columns},
+                note, ResultParts::kSeparate, analysis::groups_of(read));
   if (options.values.empty()) options.values = {default_metric(runs)};
   const TableValues values = table_values(options, runs);
   if (options.rows.empty()) {

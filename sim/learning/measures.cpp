@@ -16,6 +16,9 @@
 namespace consim::sim {
 namespace {
 
+// From this size on, the running means don't stay in the cache, so one pass over all rows is faster.
+constexpr std::int64_t kCachedColumns = 32 * kPiece;
+
 // Splits the columns into enough parts to keep threads busy, or fewer if the partial matrices would
 // be large. The split depends only on n and d.
 std::vector<ColumnRange> gram_parts(std::int64_t dimension, std::int64_t nodes) {
@@ -170,7 +173,8 @@ bool Measures::can_wait(const StepMoments& step, const StageMoments& stage) cons
   const auto is_this = [&](const auto& open) { return &open.second == &step; };
   if (work_.device())
     return open_steps_.empty() || std::ranges::any_of(open_steps_ | std::views::take(2), is_this);
-  if (!work_.store.saves_memory || (&stage == &step.gradient && step.probed)) return false;
+  const bool is_cached = work_.store.dimension < kCachedColumns && !work_.store.saves_memory;
+  if (is_cached || (&stage == &step.gradient && step.probed)) return false;
   const auto first =
       std::ranges::find_if(open_steps_, [](const auto& open) { return !open.second.is_settled; });
   if (first != open_steps_.end() && &first->second != &step) return false;

@@ -376,6 +376,18 @@ std::vector<std::string> names_in(Hdf5Id file, const std::string& group_name) {
   return names;
 }
 
+std::string link_in(Hdf5Id file, const std::string& group) {
+  std::string found;
+  const auto look = [](hid_t, const char* name, const H5L_info_t* link, void* first) -> herr_t {
+    if (link->type != H5L_TYPE_HARD) *static_cast<std::string*>(first) = name;
+    return link->type != H5L_TYPE_HARD;
+  };
+  require(H5Literate_by_name(file, group.c_str(), H5_INDEX_NAME, H5_ITER_NATIVE, nullptr, look,
+                             &found, H5P_DEFAULT),
+          "list what is in it");
+  return found;
+}
+
 bool is_column(Hdf5Id file, const std::string& name) {
   const Handle object = own(H5Oopen(file, name.c_str(), H5P_DEFAULT), H5Oclose, "open it");
   if (H5Iget_type(object.id()) != H5I_DATASET) return false;

@@ -105,6 +105,8 @@ class DatasetReader {
 bool exists(Hdf5Id file, const std::string& name);
 /// Returns the sorted names of a group's members.
 std::vector<std::string> names_in(Hdf5Id file, const std::string& group);
+/// Returns the name of a member that is a soft or external link, or "".
+std::string link_in(Hdf5Id file, const std::string& group);
 /// Whether the object is a dataset that can grow, such as "steps/epoch".
 bool is_column(Hdf5Id file, const std::string& name);
 

@@ -56,18 +56,19 @@ void require_format(Hdf5Id file, const std::string& path) {
 }
 
 // HDF5 follows a link into another file as soon as an object is opened. Groups aren't nested.
-void require_own_objects(Hdf5Id file, const std::filesystem::path& path) {
-  const auto check = [&](const std::string& name) {
-    H5L_info_t link{};
-    if (H5Lget_info(file, name.c_str(), &link, H5P_DEFAULT) >= 0 && link.type != H5L_TYPE_HARD)
-      base::refuse_file(path, name + " is a link", "expected a result that holds all of its data");
+// Only the `groups` that will be read are opened; null stands for all.
+void require_own_objects(Hdf5Id file, const std::filesystem::path& path,
+                         const Groups* groups = nullptr) {
+  const auto check = [&](const std::string& group) {
+    if (const std::string name = link_in(file, group + "/"); !name.empty())
+      base::refuse_file(path, fmt::format("{}/{} is a link", group, name),
+                        "expected a result that holds all of its data");
   };
-  for (const std::string& name : names_in(file, "/")) {
-    check("/" + name);
-    if (Handle(H5Gopen2(file, name.c_str(), H5P_DEFAULT), H5Gclose))
-      for (const std::string& member : names_in(file, name))
-        check(fmt::format("/{}/{}", name, member));
-  }
+  check("");
+  for (const std::string& name : names_in(file, "/"))
+    if ((groups == nullptr || groups->contains(name)) &&
+        Handle(H5Gopen2(file, name.c_str(), H5P_DEFAULT), H5Gclose))
+      check("/" + name);
 }
 
 // Calls use() if the root has the attribute. Only those marked kAdded may be absent.
@@ -284,12 +285,16 @@ void read_scenario(Inspection& inspection, ResultFile& result) {
   result.notes = notes_in(text_in("notes").value_or(earlier), text_in("note_kinds"));
 }
 
-void read_fixed(Inspection& inspection, ResultFile& result) {
+bool has(const Groups* groups, std::string_view name) {
+  return groups == nullptr || groups->contains(name);
+}
+
+void read_fixed(Inspection& inspection, ResultFile& result, const Groups* groups = nullptr) {
   read_scenario(inspection, result);
-  read_topology(inspection, result.topology);
-  read_work(inspection, result.work);
-  read_cluster(inspection, result.cluster);
-  read_layers(inspection, result.layers);
+  if (has(groups, "topology")) read_topology(inspection, result.topology);
+  if (has(groups, "work")) read_work(inspection, result.work);
+  if (has(groups, "cluster")) read_cluster(inspection, result.cluster);
+  if (has(groups, "layers")) read_layers(inspection, result.layers);
   if (exists(inspection.file(), "metrics"))
     read_list(inspection, "name", result.metrics, "metrics");
   result.parts = present_parts(inspection.file());
@@ -312,17 +317,22 @@ void add_values(const std::vector<ValueRow>& values, std::vector<Row>& rows) {
       row.values.push_back({one.name, one.value});
 }
 
-void read_without_events(Inspection& inspection, ResultFile& result) {
-  read_fixed(inspection, result);
-  for_each_table([&]<class Row>(std::vector<Row> ResultFile::* rows) {
-    result.*rows = read_table<Row>(inspection);
-  });
+void read_tables(Inspection& inspection, ResultFile& result, const Groups* groups) {
+  read_fixed(inspection, result, groups);
+  const auto read_rows = [&]<class Row>(std::vector<Row>& rows) {
+    if (has(groups, table_of<Row>().group)) rows = read_table<Row>(inspection);
+  };
+  for_each_table([&](auto rows) { read_rows(result.*rows); });
   add_values(read_values<StepValueRow>(inspection, result.value_names), result.steps);
   add_values(read_values<EvaluationValueRow>(inspection, result.evaluation_value_names),
              result.evaluations);
-  result.timing.links = read_table<LinkRow>(inspection);
-  result.timing.critical_path = read_table<PathRow>(inspection);
-  result.timing.timeline = read_table<TimelineRow>(inspection);
+  read_rows(result.timing.links);
+  read_rows(result.timing.critical_path);
+  read_rows(result.timing.timeline);
+}
+
+void read_without_events(Inspection& inspection, ResultFile& result) {
+  read_tables(inspection, result, nullptr);
 }
 
 void read_all(Inspection& inspection, ResultFile& result) {
@@ -340,9 +350,10 @@ std::string advice_about_form(const RootAttributes& root) {
                      writer);
 }
 
-// `read_parts` reads everything other than the attributes of the root.
+// `read_parts` reads everything other than the attributes of the root, from these `groups`.
 template <class ReadParts>
-ResultFile read(const std::filesystem::path& path, const ReadParts& read_parts) {
+ResultFile read(const std::filesystem::path& path, const ReadParts& read_parts,
+                const Groups* groups = nullptr) {
   const QuietErrors quiet;
   ResultFile result;
   // This is checked before opening: a live writer may close the file at any time, but no new writer
@@ -354,7 +365,7 @@ ResultFile read(const std::filesystem::path& path, const ReadParts& read_parts) 
     const OpenFile open = open_for_reading(path);
     result.summary.access = open.access;
     require_format(open.file.id(), path.string());
-    require_own_objects(open.file.id(), path);
+    require_own_objects(open.file.id(), path, groups);
     Inspection inspection(open.file.id(), path.string(), open.access);
     read_root(inspection, result.summary);
     read_parts(inspection, result);
@@ -400,10 +411,26 @@ void read_in_pieces(const std::filesystem::path& path,
   });
 }
 
-ResultFile read_description(const std::filesystem::path& path) { return read(path, read_scenario); }
+ResultFile read_groups(const std::filesystem::path& path, Groups groups) {
+  groups.insert({"metrics", "step_values", "evaluation_values"});
+  const auto read_parts = [&](Inspection& inspection, ResultFile& result) {
+    for (const auto& [values, table] :
+         {std::pair("step_values", "steps"), {"evaluation_values", "evaluations"}})
+      if (exists(inspection.file(), values) && groups.insert(table).second)
+        require_own_objects(inspection.file(), path, &groups);
+    read_tables(inspection, result, &groups);
+  };
+  return read(path, read_parts, &groups);
+}
+
+ResultFile read_description(const std::filesystem::path& path) {
+  const Groups none;
+  return read(path, read_scenario, &none);
+}
 
 ResultSummary read_summary(const std::filesystem::path& path) {
-  return std::move(read(path, [](Inspection&, ResultFile&) {}).summary);
+  const Groups none;
+  return std::move(read(path, [](Inspection&, ResultFile&) {}, &none).summary);
 }
 
 std::optional<std::size_t> find_metric(const std::vector<std::string>& metrics,

@@ -17,6 +17,7 @@
 #include <filesystem>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -95,6 +96,10 @@ enum class Contents : std::uint8_t { kAll, kWithoutEvents };
 
 /// Reads a whole file. Throws InputError.
 ResultFile read_result(const std::filesystem::path& path, Contents contents = Contents::kAll);
+/// Names of groups, such as "steps" and "topology".
+using Groups = std::set<std::string, std::less<>>;
+/// Reads only the description, these groups, and those with the user's own metrics and values.
+ResultFile read_groups(const std::filesystem::path& path, Groups groups);
 /// Reads a file without holding all rows in memory. Calls visit() with a chunk of one table at a
 /// time, together with the metadata. An error in a later row is thrown after the earlier visits.
 void read_in_pieces(const std::filesystem::path& path,

@@ -96,6 +96,22 @@ class Parcel:
             ) from error
 
 
+class Inherited(Parcel):
+    """A parcel for a pool whose workers are forked after its creation, and so have the arguments already."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _of_parent, (os.getpid(), self._path)
+
+    @contextlib.contextmanager
+    def opened(self, report: Report) -> Iterator[tuple[dict[str, Any], dict[str, Any]]]:
+        with relayed_warnings.recording(report.warnings):
+            yield self._arguments, self._modes
+
+
+def _of_parent(process: int, path: str) -> Parcel:
+    return _open[process, path]
+
+
 def remove_abandoned(folder: pathlib.Path) -> None:
     """Deletes the arrays of sweeps that were killed, and so hold no lock on them."""
     for path in folder.glob(f".sweep-*{SUFFIX}"):

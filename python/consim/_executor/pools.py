@@ -14,12 +14,14 @@ import multiprocessing
 import os
 import signal
 import socket
+import sys
 import threading
 import time
 import types
 from typing import Any, NamedTuple
 
 from consim import _engine
+from consim._torch import forks
 
 SPAWN = 'pass mp_context=multiprocessing.get_context("spawn") to the pool'
 GUARD = (
@@ -56,6 +58,23 @@ def prepare(executor: Any) -> None:
             with contextlib.suppress(OSError, ValueError):  # it is closed
                 file.flush()  # or else each worker would write the buffer again
         executor.submit(int)
+
+
+def forked(workers: int) -> concurrent.futures.ProcessPoolExecutor:
+    """Returns a pool of forks of this process as it is now. They leave signals to it, and end with it."""
+    pool = concurrent.futures.ProcessPoolExecutor(workers, multiprocessing.get_context("fork"), _begin_fork)
+    with forks.starting():
+        pool.submit(int)
+    return pool
+
+
+def _begin_fork() -> None:
+    forks.follow_parent()
+    gc.freeze()  # a collection would copy the parent's pages, and flush its files
+    with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "w") as score:
+        score.write("1000")  # if memory runs out, the system ends this process rather than its parent
+    if torch := sys.modules.get("torch"):
+        torch.set_num_threads(1)  # a fork would wait forever for its parent's OpenMP threads
 
 
 def cores_per_run(executor: Any, runs: int) -> int:

@@ -26,7 +26,6 @@ import stat
 import threading
 import time
 import traceback
-import warnings
 import weakref
 from collections.abc import Callable, Iterator
 from multiprocessing import reduction
@@ -45,7 +44,7 @@ from consim._output import relayed_warnings, step_values
 from consim._state import mapped_rows, memory_files
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
-from consim._torch import signals, torch_state
+from consim._torch import forks, torch_state
 
 _forking = threading.Lock()
 _ends: set[Connection] = set()  # this process's ends of the pipes to all workers
@@ -67,8 +66,7 @@ def _start(target: Callable[..., None], *arguments: Any) -> tuple[BaseProcess, C
     with their list of threads (CPython's gh-112275). So a fork that doesn't report in time is replaced."""
     for timeout in _START_TIMEOUTS:
         # No optimizer or rule may be running, since the child would inherit the locks of PyTorch that it holds.
-        with torch_state.alone(), _forking, signals.blocked_in_forks(), warnings.catch_warnings():
-            warnings.filterwarnings("ignore", ".*use of fork", DeprecationWarning)  # of Python 3.12, if it has threads
+        with torch_state.alone(), _forking, forks.starting():
             ours, theirs = multiprocessing.Pipe()
             _ends.add(ours)
             process = multiprocessing.get_context("fork").Process(target=_main, args=(theirs, target, arguments))
@@ -86,21 +84,9 @@ def _start(target: Callable[..., None], *arguments: Any) -> tuple[BaseProcess, C
 
 def _main(connection: Connection, target: Callable[..., None], arguments: tuple[Any, ...]) -> None:
     _close_ends()  # the fork's copies would keep the pipes open
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.SIG_IGN)  # the parent handles these
-    signals.leave_to_parent()
-    _end_with_parent()
+    forks.follow_parent()
     connection.send("started")
     target(connection, *arguments)
-
-
-def _end_with_parent() -> None:
-    """Makes the kernel kill this process, even if it is blocked, when the parent's end of a pipe is closed."""
-    if parent := multiprocessing.parent_process():
-        with contextlib.suppress(OSError):
-            fcntl.fcntl(parent.sentinel, fcntl.F_SETOWN, os.getpid())
-            fcntl.fcntl(parent.sentinel, fcntl.F_SETSIG, signal.SIGKILL)
-            fcntl.fcntl(parent.sentinel, fcntl.F_SETFL, os.O_ASYNC)
 
 
 def _receive(process: BaseProcess, connection: Connection) -> Any:

@@ -87,6 +87,14 @@ class Examination:
         )
 
 
+def is_self_contained(task: Task | None, others: Mapping[str, Any]) -> bool:
+    """Whether whole runs may execute in forks. `others` is the code that isn't part of a step, such as callbacks."""
+    code = Examination(task)._code if task else Footprint({}, {})
+    data = {name: one.contents for name, one in task.data.sets.items()} if task else {}
+    rest = (Footprint({name: one}, {}, code) for name, one in {**data, **others}.items())
+    return not any(one.foreign or one.changes() for one in (code, *rest))
+
+
 def _memory_of(name: str, data: Mapping[str, Footprint]) -> str:
     """Returns why a set's samples may depend on its process or on what was read before, or ""."""
     own = data[name]

@@ -257,7 +257,7 @@ class Training:
             local_samples=local_test.sizes if local_test else numpy.zeros(0, numpy.int64),
             numerics=" in use" * self.uses_kernels + calls + ", device backend" * self._holds_rows,
             in_processes=self.in_processes,
-            needs_calling_thread=self._runner.options.is_automatic and bool(self._plan.limits.one_worker),
+            most_workers=1 if self._runner.options.is_automatic and self._plan.limits.one_worker else 1024,
             reads_in_order=bool(self._ordered),
             maps_rows=self.replicas.maps_rows and not self._holds_rows,
             moves_gradients=bool(self.replicas.moves_gradients),

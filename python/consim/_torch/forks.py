@@ -1,17 +1,44 @@
-"""Asks questions in a forked process, where they can't initialize CUDA for the caller, whose later forks would fail."""
+"""Starts worker processes by forking, and asks questions in a fork.
+
+There they can't initialize CUDA for the caller, whose later forks would fail."""
 
 from __future__ import annotations
 
+import contextlib
+import fcntl
+import multiprocessing
 import os
 import signal
 import threading
 import time
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+
+from consim._torch import signals
 
 _TIMEOUT = 60  # seconds; a fork hangs if it copies a lock that another thread holds
 MAX_ANSWER = 254
 _FAILED = MAX_ANSWER + 1
+
+
+@contextlib.contextmanager
+def starting() -> Iterator[None]:
+    """Fork in this block, and call `follow_parent` first in the fork."""
+    with signals.blocked_in_forks(), warnings.catch_warnings():
+        warnings.filterwarnings("ignore", ".*use of fork", DeprecationWarning)  # of Python 3.12, if it has threads
+        yield
+
+
+def follow_parent() -> None:
+    """Leaves signals to the parent. The kernel kills this process, even if it is blocked, when the parent has ended."""
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.SIG_IGN)
+    signals.leave_to_parent()
+    if parent := multiprocessing.parent_process():
+        with contextlib.suppress(OSError):
+            fcntl.fcntl(parent.sentinel, fcntl.F_SETOWN, os.getpid())
+            fcntl.fcntl(parent.sentinel, fcntl.F_SETSIG, signal.SIGKILL)
+            fcntl.fcntl(parent.sentinel, fcntl.F_SETFL, os.O_ASYNC)
 
 
 def ask(question: Callable[[], int]) -> int | None:

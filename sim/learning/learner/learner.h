@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <functional>
 #include <limits>
+#include <limits>
 #include <memory>
 #include <span>
 #include <string>
@@ -410,8 +411,7 @@ class Learner {
   /// Returns the number of workers for a run with this many threads. Workers beyond one per node
   /// only speed up evaluations, which isn't worth a copy of a model with 2^23 parameters or more.
   int workers_for(int threads) const {
-    if (needs_calling_thread()) return 1;
-    const int workers = std::max(1, threads / threads_per_gradient());
+    const int workers = std::clamp(threads / threads_per_gradient(), 1, most_workers());
     const bool is_costly = layout().dimension >= (1 << 23) && worker_rows(2) > 0;
     return is_costly ? std::min(workers, nodes()) : workers;
   }
@@ -431,9 +431,9 @@ class Learner {
   virtual std::unique_ptr<LearnerWorker> make_worker() const = 0;
   /// Returns a backend for the store's rows (backend.h), or null to run each task on the host.
   virtual std::shared_ptr<Backend> make_backend(Store&, const BackendOptions&) const { return {}; }
-  /// Whether a single worker, on the thread that executes the run, has to compute everything. A
-  /// model whose steps have side effects needs this.
-  virtual bool needs_calling_thread() const { return false; }
+  /// Returns the most workers that the model allows or can keep busy. A single one runs on the
+  /// thread that executes the run, as a model whose steps have side effects needs.
+  virtual int most_workers() const { return std::numeric_limits<int>::max(); }
   /// Whether tasks have to read their samples one after another, in issue order. A dataset that
   /// remembers what was read needs this, such as one whose vocabulary grows.
   virtual bool reads_in_order() const { return false; }
