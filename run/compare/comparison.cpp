@@ -162,8 +162,8 @@ class ComparisonWriter {
     chart.curves.emplace_back();
     for (const MethodAnswer& row : answer_.methods) {
       if (!row.measured) continue;
-      analysis::Curve& curve =
-          chart.curves[0].emplace_back(analysis::Curve{chart.labels.emplace_back(row.method->name)});
+      analysis::Curve& curve = chart.curves[0].emplace_back(
+          analysis::Curve{chart.labels.emplace_back(row.method->name)});
       for (std::size_t i = 0; i < row.measured->curve_values.size(); ++i) {
         if (!std::isfinite(row.measured->curve_values[i])) continue;
         curve.x.push_back(row.measured->curve_seconds[i]);

@@ -142,7 +142,8 @@ class MethodSearch {
     answer_.set_tolerance(design_.tolerance, climbed.scores.front());  // until the fresh seeds tell
     reference_ = with_all_seeds(baseline_, steps, climbed);
     require(std::isfinite(mean_of(reference_.scores)), "diverges at all rates that were tried");
-    require(!trials_.stays_at_chance(baseline_, steps, reference_.rate), "stays at chance accuracy");
+    require(!trials_.stays_at_chance(baseline_, steps, reference_.rate),
+            "stays at chance accuracy");
     for (const Method& method : design_.methods)
       if (method.has_own_loss && measure_of(answer_.metric).score == results::Score::kLoss)
         design_.options.reject("metric",
@@ -262,7 +263,8 @@ class MethodSearch {
   }
 
   void race_to_target(std::vector<const Method*> others) {
-    std::map<const Method*, double> pace;  // timing comes first, since it finds invalid methods soon
+    std::map<const Method*, double>
+        pace;  // timing comes first, since it finds invalid methods soon
     for (const Method* method : others) pace[method] = pace_of(*method);
     std::ranges::stable_sort(others, {}, [&](const Method* method) { return pace[method]; });
     set_reference(trials_.length().steps);
@@ -384,8 +386,7 @@ class MethodSearch {
     // Among ties, the search's leader comes first, since choosing by the fresh seeds would bias
     // them.
     std::ranges::stable_sort(rows, {}, [&](const MethodAnswer& row) {
-      return std::pair(row.status,
-                       row.status == MethodStatus::kTie && row.method != leader.method);
+      return std::pair(row.status, row.status == MethodStatus::kTie && row.method != leader.method);
     });
   }
 

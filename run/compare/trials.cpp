@@ -179,8 +179,7 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
     for (scenarios::Phase& phase : plain.scenario.phase)
       if (phase.algorithm) phase.algorithm->control = {};
   }
-  const ResultFile file =
-      read_trial(timings(plain, 0, {design.base.seed}).front());
+  const ResultFile file = read_trial(timings(plain, 0, {design.base.seed}).front());
   const auto steps = static_cast<double>(file.summary.totals.steps_done);
   length_ = {file.summary.totals.steps_done,
              static_cast<double>(file.steps.back().step) / file.steps.back().epoch};

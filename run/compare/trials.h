@@ -33,7 +33,7 @@ struct TrialSweep {
   scenarios::SweepRequest sweep;  ///< needs no files
   /// The method of each of its arms, valid while the sweep executes.
   std::map<std::string, const Method*> arms = {};
-  bool is_timing = false;  ///< its runs are quick, and the answer has those notes that matter
+  bool is_timing = false;    ///< its runs are quick, and the answer has those notes that matter
   bool is_optional = false;  ///< nobody sees its InputError
 };
 /// Executes a sweep to its end.

@@ -435,7 +435,7 @@ std::string config_of(const ComparedRun& run) {
 }
 
 std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, const Notify& note,
- const std::optional<results::Groups>& groups) {
+                                       const std::optional<results::Groups>& groups) {
   ResultFiles files = result_files(given);
   std::vector<ComparedRun> runs;
   std::vector<base::Problem> problems, left_out;

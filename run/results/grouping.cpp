@@ -58,7 +58,7 @@ std::optional<base::Problem> missing_row(const analysis::Quantity& quantity,
 
 std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const ComparedKeys& keys,
                                    const Notify& note, ResultParts parts,
- const std::optional<results::Groups>& groups) {
+                                   const std::optional<results::Groups>& groups) {
   std::vector<ComparedRun> runs = read_compared(given, note, groups);
   if (parts == ResultParts::kJoined) std::ranges::for_each(join_continued(runs), note);
   const auto assign = [&](const std::string& key, std::string ComparedRun::* label) {

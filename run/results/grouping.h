@@ -29,7 +29,7 @@ enum class ResultParts : std::uint8_t { kSeparate, kJoined };
 /// duplicates in each cell. Without a key for the rows, all runs share a cell.
 std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const ComparedKeys& keys,
                                    const Notify& note, ResultParts parts = ResultParts::kSeparate,
- const std::optional<results::Groups>& groups = {});
+                                   const std::optional<results::Groups>& groups = {});
 
 /// Returns the results of all parts of the runs.
 analysis::ResultFiles compared_files(const std::vector<ComparedRun>& runs);

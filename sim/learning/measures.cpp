@@ -16,7 +16,8 @@
 namespace consim::sim {
 namespace {
 
-// From this size on, the running means don't stay in the cache, so one pass over all rows is faster.
+// From this size on, the running means don't stay in the cache, so one pass over all rows is
+// faster.
 constexpr std::int64_t kCachedColumns = 32 * kPiece;
 
 // Splits the columns into enough parts to keep threads busy, or fewer if the partial matrices would

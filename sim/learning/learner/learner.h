@@ -20,7 +20,6 @@
 #include <cstdint>
 #include <functional>
 #include <limits>
-#include <limits>
 #include <memory>
 #include <span>
 #include <string>
