@@ -666,7 +666,7 @@ class ComparisonOptions(CriterionOptions):
     @defaults.setter
     def defaults(self, arg: bool, /) -> None: ...
 
-def compare(sweep: SweepRequest, options: ComparisonOptions, batch_size: int | None, code_of: Callable, execute: Callable) -> tuple[str, str]: ...
+def compare(sweep: SweepRequest, options: ComparisonOptions, batch_size: int | None, code_of: Callable, execute: Callable, jobs: Callable) -> tuple[str, str]: ...
 
 def is_noise_of_trials(note: Note) -> bool: ...
 
@@ -913,6 +913,8 @@ class MlpKernel:
 
     def __call__(self, inputs: Annotated[NDArray[numpy.float32], dict(order='C', device='cpu', writable=False)], labels: Annotated[NDArray[numpy.int64], dict(order='C', device='cpu', writable=False)], parameters: Annotated[NDArray[numpy.float32], dict(order='C', device='cpu', writable=False)], gradient: Annotated[NDArray[numpy.float32], dict(order='C', device='cpu')]) -> float | None: ...
 
+def usable_memory() -> int: ...
+
 def file_of_row(address: int) -> tuple[int, int] | None:
     """
     Returns the descriptor and the offset of the file that holds a row, if one does.
@@ -992,7 +994,7 @@ class ScriptRun:
 class ModelInfo:
     """The facts that python/engine/model_info.h lists."""
 
-    def __init__(self, *, parameters: Sequence[tuple[str, Sequence[int]]], buffers: Sequence[tuple[str, Sequence[int]]], aliases: Sequence[tuple[str, str]], initial_buffers: Annotated[NDArray[numpy.float32], dict(shape=(None,), order='C', device='cpu', writable=False)], translates: bool, metric_names: Sequence[str], train_samples: int, test_samples: int, labels: Annotated[NDArray[numpy.int32], dict(shape=(None,), order='C', device='cpu', writable=False)], node_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], local_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], input_shape: Sequence[int], outputs: int, is_text: bool, input_mean: Sequence[float], input_deviation: Sequence[float], device: str, library: str, numerics: str, in_processes: bool, needs_calling_thread: bool, reads_in_order: bool, maps_rows: bool, moves_gradients: bool, output_bytes: int, buffer_owners: Sequence[int], has_round_hooks: bool, buffer_bytes: int) -> None: ...
+    def __init__(self, *, parameters: Sequence[tuple[str, Sequence[int]]], buffers: Sequence[tuple[str, Sequence[int]]], aliases: Sequence[tuple[str, str]], initial_buffers: Annotated[NDArray[numpy.float32], dict(shape=(None,), order='C', device='cpu', writable=False)], translates: bool, metric_names: Sequence[str], train_samples: int, test_samples: int, labels: Annotated[NDArray[numpy.int32], dict(shape=(None,), order='C', device='cpu', writable=False)], node_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], local_samples: Annotated[NDArray[numpy.int64], dict(shape=(None,), order='C', device='cpu', writable=False)], input_shape: Sequence[int], outputs: int, is_text: bool, input_mean: Sequence[float], input_deviation: Sequence[float], device: str, library: str, numerics: str, in_processes: bool, most_workers: int, reads_in_order: bool, maps_rows: bool, moves_gradients: bool, output_bytes: int, buffer_owners: Sequence[int], has_round_hooks: bool, buffer_bytes: int) -> None: ...
 
 class Turn:
     """A client's part in a round."""
