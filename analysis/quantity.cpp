@@ -403,6 +403,7 @@ Quantity parse_quantity(std::string_view text) {
 std::optional<results::Groups> groups_of(const std::vector<std::string>& texts) {
   results::Groups groups;
   for (const std::string& text : texts) {
+    if (text.empty()) continue;
     if (text.contains('@') || text.contains(kTimeWithAverage)) return std::nullopt;
     Quantity quantity{.column = std::string(kTopologyPrefix)};  // as another name may be
     base::AllProblems().of([&] { quantity = parse_quantity(text); });

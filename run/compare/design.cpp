@@ -35,8 +35,13 @@ Scenario without_output(Scenario scenario) {
   return scenario;
 }
 
+const auto& kept_cluster_format() {
+  static const auto kFormat = scenarios::cluster_format();
+  return kFormat;
+}
+
 Table cluster_keys(const scenarios::ClusterConfig& cluster) {
-  return std::get<Table>(scenarios::cluster_format().write(cluster).data);
+  return std::get<Table>(kept_cluster_format().write(cluster).data);
 }
 
 bool changes_entry(const Table& table, const Table& defaults, Affects affects) {
@@ -167,7 +172,7 @@ scenarios::ClusterConfig any_cluster(const scenarios::ClusterConfig& real) {
   description::Report report({"cluster"});
   description::Reading reading{report, {}};
   scenarios::ClusterConfig cluster;
-  scenarios::cluster_format().read(as_given({std::move(keys), {}}), {reading, ""}, cluster);
+  kept_cluster_format().read(as_given({std::move(keys), {}}), {reading, ""}, cluster);
   report.throw_if_any();
   return cluster;
 }

@@ -76,14 +76,17 @@ std::string rate_label(double rate) {
   return whole == rounded ? whole : rounded + "-" + short_hash(whole);
 }
 
-ResultFile read_trial(const fs::path& path) {
+// By default, it reads all that the answer needs.
+ResultFile read_trial(const fs::path& path,
+                      results::Groups groups = {"cluster", "evaluations", "node_evaluations",
+                                                "phases", "steps", "work"}) {
   const auto refuse = [&](const std::string& what) {
     base::refuse_file(path.string(), what + ", so the methods can't be compared",
                       "remove that method, or the cause, and then repeat the call with " +
                           std::string(base::spelled({"--retry-failed", "retry_failed=True"})));
   };
   if (!fs::exists(path)) refuse("this run couldn't start");
-  ResultFile file = results::read_result(path, results::Contents::kWithoutEvents);
+  ResultFile file = results::read_groups(path, std::move(groups));
   const std::string& reason = file.summary.reason;
   if (file.summary.status != results::Status::kDiverged &&
       !(file.summary.is_complete() && reason.empty()))
@@ -318,7 +321,7 @@ std::vector<fs::path> ComparisonTrials::timings(const Method& method, std::int64
   std::vector<std::uint64_t> seeds = design_.fresh_seeds();
   if (!has_random_times(method)) seeds.resize(1);
   const auto paths = timings(method, steps, seeds);
-  timing_notes_[method.name] = read_trial(paths.front()).notes;
+  timing_notes_[method.name] = read_trial(paths.front(), {}).notes;
   return paths;
 }
 
@@ -326,7 +329,7 @@ double ComparisonTrials::least_seconds(const Method& method, std::int64_t steps)
   if (method.coupling == Coupling::kBoth) return static_cast<double>(steps) * step_seconds_;
   const std::vector<fs::path> paths = timings(method, steps);
   double sum = 0;
-  for (const fs::path& path : paths) sum += cost_of(read_trial(path)).seconds;
+  for (const fs::path& path : paths) sum += read_trial(path, {}).summary.totals.simulated_seconds;
   return sum / static_cast<double>(paths.size());
 }
 
@@ -362,7 +365,10 @@ std::vector<double> ComparisonTrials::scores(const Method& method, std::int64_t 
 double ComparisonTrials::score_of(const TrialRun& run) {
   const fs::path path = path_of(run);
   if (scores_.contains(path)) return scores_.at(path);
-  const double value = value_of(read_trial(path));
+  results::Groups groups =
+      analysis::groups_of({design_.options.metric}).value_or(results::Groups());
+  groups.insert("evaluations");
+  const double value = value_of(read_trial(path, groups));
   return scores_[path] = std::isfinite(value) ? criterion_.sign() * value : -INFINITY;
 }
 

@@ -38,7 +38,10 @@ fs::path directory_of(const fs::path& result) {
 }
 
 StoredRun::StoredRun(const results::ResultFile& file)
-    : scenario_(stored_scenario(file.scenario, file.summary.path.string())),
+    : StoredRun(file, stored_scenario(file.scenario, file.summary.path.string())) {}
+
+StoredRun::StoredRun(const results::ResultFile& file, Scenario scenario)
+    : scenario_(std::move(scenario)),
       before_(file.summary.attributes.directory),
       now_(directory_of(file.summary.path)),
       fingerprints_(fingerprints_by_path(file.summary.attributes.input_files, scenario_)) {

@@ -27,6 +27,8 @@ class StoredRun {
  public:
   /// Requires the summary and the scenario of `file`. Throws InputError like stored_scenario().
   explicit StoredRun(const results::ResultFile& file);
+  /// `scenario` is the file's stored_scenario().
+  StoredRun(const results::ResultFile& file, scenarios::Scenario scenario);
 
   const scenarios::Scenario& scenario() const { return scenario_; }
   /// Returns where a stored path is now, if it has moved together with the result.

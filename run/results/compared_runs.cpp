@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <set>
 #include <sstream>
 #include <utility>
@@ -183,12 +184,14 @@ class CommonPaths {
     for (const ComparedRun& run : runs) homes_.insert(run.file.summary.attributes.directory);
   }
 
-  scenarios::Scenario scenario_of(const results::ResultFile& file) {
-    StoredRun stored(file);
+  /// `paths` are those that the run's scenario names.
+  scenarios::Scenario scenario_of(const ComparedRun& run, const std::vector<std::string>& paths) {
+    const results::ResultFile& file = run.file;
+    StoredRun stored(file, run.scenario);
     // A folder in which nothing was run may gather the results of unrelated projects.
     if (!homes_.contains(directory_of(file.summary.path))) stored.ignore_move();
     std::map<std::string, std::string> replaced;
-    for (const std::string& path : paths_in(stored.scenario())) {
+    for (const std::string& path : paths) {
       // Equal files in two places of one project stay apart, since a sweep may compare them.
       const Known own{path, file.summary.attributes.directory};
       const Known& equal = by_content_.try_emplace(stored.identity(path), own).first->second;
@@ -321,10 +324,12 @@ void note_overshoot(const std::vector<ComparedRun>& runs, bool is_time,
 }
 
 // The copies of a script are compared by their values, and budgets by what the runs have used.
-ComparedRun read_run(const fs::path& path, const std::optional<results::Groups>& groups) {
+ComparedRun read_run(const fs::path& path, const std::optional<results::Groups>& groups,
+                     std::vector<std::string>& named) {
   const auto whole = [&] { return results::read_result(path, results::Contents::kWithoutEvents); };
   ComparedRun run{groups ? results::read_groups(path, *groups) : whole(), {}};
-  run.scenario = scenarios::stored_scenario(run.file.scenario, path.string());
+  const auto note_path = [&](const std::string& one) { return named.emplace_back(one); };
+  run.scenario = scenarios::stored_scenario(run.file.scenario, path.string(), {note_path});
   if (groups && (run.scenario.script || run.scenario.run.stop_when != sim::StopWhen{}))
     run.file = whole();
   return run;
@@ -438,10 +443,13 @@ std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, co
                                        const std::optional<results::Groups>& groups) {
   ResultFiles files = result_files(given);
   std::vector<ComparedRun> runs;
+  std::vector<std::vector<std::string>> named;  // the paths in each scenario
   std::vector<base::Problem> problems, left_out;
   for (const fs::path& file : files.paths) {
     try {
-      runs.push_back(read_run(file, groups));
+      std::vector<std::string> own;
+      runs.push_back(read_run(file, groups, own));
+      named.push_back(std::move(own));
     } catch (const base::InputError& error) {
       std::vector<base::Problem>& all = files.in_folders.contains(file) ? left_out : problems;
       all.insert(all.end(), error.problems().begin(), error.problems().end());
@@ -452,8 +460,8 @@ std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, co
   for (const base::Problem& problem : left_out) note("left out: " + to_string(problem));
   note_skipped(std::move(files), given, note);
   CommonPaths paths(runs);
-  for (ComparedRun& run : runs) {
-    run.scenario = paths.scenario_of(run.file);
+  for (auto&& [run, own] : std::views::zip(runs, named)) {
+    run.scenario = paths.scenario_of(run, own);
     // The stored name of a run may contain a secret.
     run.scenario.name = without_secrets(run.scenario.name, run.scenario);
   }

@@ -28,12 +28,14 @@ KeyColumn key_column(const std::string& key, const std::vector<ComparedRun>& run
 // Returns the keys in which the scenarios differ, in the order of the manual.
 std::vector<std::string> varied_settings(const std::vector<ComparedRun>& runs) {
   std::set<std::string> varied;
+  if (runs.empty()) return {};
+  const auto differences_to = scenarios::differences_from(runs.front().scenario);
   for (const ComparedRun& one : runs)
-    for (const scenarios::Difference& other : differences(runs.front().scenario, one.scenario))
+    for (const scenarios::Difference& other : differences_to(one.scenario))
       if (is_setting(other.key)) varied.insert(other.key);
   std::vector<std::string> keys;
-  for (const ComparedRun& one : runs)
-    for (const std::string& key : scenarios::keys_of(one.scenario))
+  for (auto one = runs.begin(); one != runs.end() && !varied.empty(); ++one)
+    for (const std::string& key : scenarios::keys_of(one->scenario))
       if (varied.erase(key) > 0) keys.push_back(key);
   return keys;
 }

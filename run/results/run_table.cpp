@@ -125,8 +125,7 @@ RunTable tabulate(TableRequest options, const Notify& note) {
                     "expected text, csv, markdown or latex");
   std::vector<std::string> read = options.values;
   if (read.empty()) read = {analysis::kScores.front()};
-  for (const std::string& key : {options.rows, options.columns})
-    if (!key.empty()) read.push_back(key);
+  read.insert(read.end(), {options.rows, options.columns});
   std::vector<ComparedRun> runs =
       read_runs(options.results, {options.rows.empty() ? "name" : options.rows, options.columns},
                 note, ResultParts::kSeparate, analysis::groups_of(read));

@@ -221,6 +221,7 @@ std::string to_toml(const Scenario& scenario) {
 }
 
 std::string value_of(const Scenario& scenario, const std::string& key) {
+  if (key == "seed") return std::to_string(scenario.seed);  // which nearly every table shows
   const Value root = shown_keys(scenario);
   std::vector<const Value*> found;
   collect(root, key, found);
@@ -253,26 +254,25 @@ std::vector<std::string> keys_of(const Scenario& scenario) {
   return keys;
 }
 
-std::vector<Difference> differences(const Scenario& a, const Scenario& b) {
-  const std::vector<Leaf> first = leaves_of(without_locations(a));
-  const std::vector<Leaf> second = leaves_of(without_locations(b));
-  std::vector<Difference> differences;
-  for (const Leaf& leaf : first)
-    if (std::string other = text_of(second, leaf.key); other != leaf.text)
-      differences.push_back({leaf.key, leaf.text, std::move(other)});
-  for (const Leaf& leaf : second)
-    if (!std::ranges::contains(first, leaf.key, &Leaf::key) && leaf.text != kNotGiven)
-      differences.push_back({leaf.key, kNotGiven, leaf.text});
-  return differences;
+std::function<std::vector<Difference>(const Scenario&)> differences_from(const Scenario& a) {
+  return [first = leaves_of(without_locations(a))](const Scenario& b) {
+    const std::vector<Leaf> second = leaves_of(without_locations(b));
+    const bool is_aligned = std::ranges::equal(first, second, {}, &Leaf::key, &Leaf::key);
+    std::vector<Difference> differences;
+    for (std::size_t i = 0; const Leaf& leaf : first)
+      if (std::string other = is_aligned ? second[i++].text : text_of(second, leaf.key);
+          other != leaf.text)
+        differences.push_back({leaf.key, leaf.text, std::move(other)});
+    for (const Leaf& leaf : second)
+      if (!is_aligned && !std::ranges::contains(first, leaf.key, &Leaf::key) &&
+          leaf.text != kNotGiven)
+        differences.push_back({leaf.key, kNotGiven, leaf.text});
+    return differences;
+  };
 }
 
-std::string matching_label(const std::string& given, const std::vector<std::string>& labels) {
-  if (std::ranges::contains(labels, given)) return given;
-  const auto ends_so = [&](const std::string& label) {
-    return label.ends_with(", " + given) || label.ends_with("," + given);
-  };
-  return std::ranges::count_if(labels, ends_so) == 1 ? *std::ranges::find_if(labels, ends_so)
-                                                     : given;
+std::vector<Difference> differences(const Scenario& a, const Scenario& b) {
+  return differences_from(a)(b);
 }
 
 std::string run_text(const Scenario& scenario) {

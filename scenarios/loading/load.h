@@ -24,6 +24,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -104,6 +105,8 @@ struct Difference {
 /// describe the same run. File locations are ignored: output.path, workload.data_dir, and the
 /// directory of a reference run if it is the output directory.
 std::vector<Difference> differences(const Scenario& a, const Scenario& b);
+/// Returns that function for a fixed `a`, which is faster for many `b`.
+std::function<std::vector<Difference>(const Scenario&)> differences_from(const Scenario& a);
 
 /// Returns a canonical text of everything that `differences` compares. Two scenarios have equal
 /// texts if they have no differences.

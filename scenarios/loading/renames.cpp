@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "base/joined.h"
@@ -109,7 +110,13 @@ bool move_collective(Value& root) {
 
 bool apply_renames(Value& root) {
   bool has_changed = move_collective(root);
-  for (const Rename& row : kRenames) has_changed |= !rename_in(root, "", row).empty();
+  std::set<std::string, std::less<>> words;  // most documents have few of the former names
+  for_each_value(root, "", [&](const std::string& at, Value& value) {
+    words.insert(at.substr(at.rfind('.') + 1));
+    if (const std::string* word = value.get<std::string>()) words.insert(*word);
+  });
+  for (const Rename& row : kRenames)
+    if (has_changed || words.contains(row.former)) has_changed |= !rename_in(root, "", row).empty();
   return has_changed;
 }
 

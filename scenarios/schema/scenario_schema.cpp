@@ -95,7 +95,7 @@ Format<Scenario> describe() {
 }  // namespace
 
 // Cached, because building the format takes as long as parsing a scenario with it.
-Format<Scenario> scenario_format() {
+const Format<Scenario>& scenario_format() {
   static const Format<Scenario> kFormat = with_scripts(with_params(describe()));
   return kFormat;
 }

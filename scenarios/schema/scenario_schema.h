@@ -24,7 +24,7 @@ description::Format<RunConfig> run_format();
 description::Format<Scenario> with_params(const description::Format<Scenario>& others);
 /// Extends the format of scenarios to those with [script], which have only some of the other keys.
 description::Format<Scenario> with_scripts(const description::Format<Scenario>& training);
-description::Format<Scenario> scenario_format();
+const description::Format<Scenario>& scenario_format();
 
 // Resolution of keys that depend on others: epochs or steps, a link profile or explicit latency and
 // bandwidth, the end of the last phase, and the contents of profile files.

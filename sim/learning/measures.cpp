@@ -16,9 +16,10 @@
 namespace consim::sim {
 namespace {
 
-// From this size on, the running means don't stay in the cache, so one pass over all rows is
-// faster.
+// From this size on, running means leave the cache, and one pass over all rows is faster.
 constexpr std::int64_t kCachedColumns = 32 * kPiece;
+// The most bytes of one stage's rows that may wait only for that gain.
+constexpr std::size_t kWaitingBytes = std::size_t{32} << 20;
 
 // Splits the columns into enough parts to keep threads busy, or fewer if the partial matrices would
 // be large. The split depends only on n and d.
@@ -172,10 +173,16 @@ void Measures::keep_model(StepMoments& step, NodeId node, RowId x) {
 // node is a step ahead. Other rows wait while they are no larger than the running mean would be.
 bool Measures::can_wait(const StepMoments& step, const StageMoments& stage) const {
   const auto is_this = [&](const auto& open) { return &open.second == &step; };
-  if (work_.device())
-    return open_steps_.empty() || std::ranges::any_of(open_steps_ | std::views::take(2), is_this);
-  const bool is_cached = work_.store.dimension < kCachedColumns && !work_.store.saves_memory;
-  if (is_cached || (&stage == &step.gradient && step.probed)) return false;
+  const Store& store = work_.store;
+  const auto is_among_first = [&](int count) {
+    return open_steps_.empty() ||
+           std::ranges::any_of(open_steps_ | std::views::take(count), is_this);
+  };
+  if (work_.device()) return is_among_first(2);
+  if (&stage == &step.gradient && step.probed) return false;
+  if (!store.saves_memory)
+    return is_among_first(3) && store.dimension >= kCachedColumns &&
+           store.pool.row_bytes() * static_cast<std::size_t>(store.nodes) <= kWaitingBytes;
   const auto first =
       std::ranges::find_if(open_steps_, [](const auto& open) { return !open.second.is_settled; });
   if (first != open_steps_.end() && &first->second != &step) return false;

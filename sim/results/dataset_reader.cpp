@@ -80,21 +80,23 @@ constexpr std::uint64_t kLargestCompression = 1100;
 std::uint64_t file_bytes(Hdf5Id file) { return size_of(descriptor_of(file)); }
 
 // Rejects a dataset whose values are in other files, or need a filter that HDF5 would load.
-void require_own_values(Hdf5Id dataset) {
-  const Handle properties = own(H5Dget_create_plist(dataset), H5Pclose, "read how it is stored");
+// Returns its creation properties.
+Handle require_own_values(Hdf5Id dataset) {
+  Handle properties = own(H5Dget_create_plist(dataset), H5Pclose, "read how it is stored");
   const Hdf5Id id = properties.id();
   bool is_own = H5Pget_layout(id) != H5D_VIRTUAL && H5Pget_external_count(id) == 0;
   for (int i = 0; i < H5Pget_nfilters(id); ++i)
     is_own &= H5Pget_filter2(id, static_cast<unsigned>(i), nullptr, nullptr, nullptr, 0, nullptr,
                              nullptr) <= H5Z_FILTER_SCALEOFFSET;
   if (!is_own) refuse("is stored in a way that result files don't use");
+  return properties;
 }
 
 }  // namespace
 
 DatasetReader::DatasetReader(Hdf5Id file, const std::string& name) : file_(file) {
   dataset_ = own(H5Dopen2(file, name.c_str(), H5P_DEFAULT), H5Dclose, "open it");
-  require_own_values(dataset_.id());
+  properties_ = require_own_values(dataset_.id());
   type_ = own(H5Dget_type(dataset_.id()), H5Tclose, "read its type");
   const Handle space = own(H5Dget_space(dataset_.id()), H5Sclose, "read its extent");
   if (H5Sget_simple_extent_type(space.id()) == H5S_NULL) refuse("has no values");
@@ -150,11 +152,9 @@ std::vector<TextReference> DatasetReader::references(Rows rows) const {
     std::memcpy(&references[begin - rows.first],
                 bytes_at(descriptor_of(file_), address, size).data(), size);
   };
-  const Handle properties =
-      own(H5Dget_create_plist(dataset_.id()), H5Pclose, "read how it is stored");
   if (rows.count == 0) return references;
-  const H5D_layout_t layout = H5Pget_layout(properties.id());
-  if (H5Pget_nfilters(properties.id()) > 0 || layout == H5D_COMPACT ||
+  const H5D_layout_t layout = H5Pget_layout(properties_.id());
+  if (H5Pget_nfilters(properties_.id()) > 0 || layout == H5D_COMPACT ||
       (layout == H5D_CHUNKED && shape_.size() != 1))
     refuse("is stored in a way that result files don't use");
   if (layout == H5D_CONTIGUOUS) {
@@ -162,7 +162,7 @@ std::vector<TextReference> DatasetReader::references(Rows rows) const {
     return references;
   }
   hsize_t chunk = 0;
-  require(H5Pget_chunk(properties.id(), 1, &chunk), "read how it is stored");
+  require(H5Pget_chunk(properties_.id(), 1, &chunk), "read how it is stored");
   const std::uint64_t end = rows.first + rows.count;
   for (std::uint64_t row = rows.first, next = 0; row < end; row = next) {
     const std::uint64_t before = row % chunk;  // offset in its chunk
@@ -215,6 +215,15 @@ std::vector<std::int64_t> DatasetReader::integers() const {
   return values;
 }
 
+std::string DatasetReader::bytes() const {
+  require_class(H5T_INTEGER, "integers");
+  const std::uint64_t rows = shape_.empty() ? 1 : shape_.front();
+  require_stored(rows);
+  std::string values(elements(rows), '\0');
+  read_rows(H5T_NATIVE_UINT8, values.data(), {0, rows});
+  return values;
+}
+
 std::int64_t DatasetReader::integer() const {
   if (!shape_.empty()) refuse("isn't a single number");
   return integers().front();
@@ -255,17 +264,16 @@ void DatasetReader::require_stored(std::uint64_t rows) const {
   std::uint64_t needed = 0;
   const std::uint64_t width = H5Tget_size(type_.id());
   const std::uint64_t count = elements(rows);
-  if (count == 0) return;
+  if (count == 0 || rows <= checked_rows_) return;
   if (__builtin_mul_overflow(count, width, &needed) || needed > stored_bytes(rows)) {
     throw Hdf5Error("is cut off: the file doesn't hold all of its values");
   }
+  checked_rows_ = rows;
 }
 
 std::uint64_t DatasetReader::stored_bytes(std::uint64_t rows) const {
-  const Handle properties =
-      own(H5Dget_create_plist(dataset_.id()), H5Pclose, "read how it is stored");
   const std::uint64_t storage = H5Dget_storage_size(dataset_.id());
-  switch (H5Pget_layout(properties.id())) {
+  switch (H5Pget_layout(properties_.id())) {
     case H5D_COMPACT:
       return storage;
     case H5D_CONTIGUOUS: {
@@ -274,8 +282,8 @@ std::uint64_t DatasetReader::stored_bytes(std::uint64_t rows) const {
       return address != HADDR_UNDEF && address <= end && storage <= end - address ? storage : 0;
     }
     case H5D_CHUNKED: {
-      if (stored_rows(properties.id(), rows) < rows) return 0;
-      return storage * (H5Pget_nfilters(properties.id()) > 0 ? kLargestCompression : 1);
+      if (stored_rows(rows) < rows) return 0;
+      return storage * (H5Pget_nfilters(properties_.id()) > 0 ? kLargestCompression : 1);
     }
     default:
       refuse("is stored in a way that result files don't use");
@@ -283,20 +291,19 @@ std::uint64_t DatasetReader::stored_bytes(std::uint64_t rows) const {
 }
 
 std::uint64_t DatasetReader::held_rows() const {
-  const Handle properties =
-      own(H5Dget_create_plist(dataset_.id()), H5Pclose, "read how it is stored");
-  if (H5Pget_layout(properties.id()) != H5D_CHUNKED) return shape_.front();
-  return stored_rows(properties.id(), shape_.front());
+  if (H5Pget_layout(properties_.id()) != H5D_CHUNKED) return shape_.front();
+  return stored_rows(shape_.front());
 }
 
 // Returns the number of leading rows that the file holds; a truncated file lacks the last chunks.
 // Only a few chunks are looked up, since each lookup makes HDF5 scan all earlier ones. Row
 // checksums reveal other missing chunks. Only the second dimension may have several chunks per row.
-std::uint64_t DatasetReader::stored_rows(Hdf5Id properties, std::uint64_t rows) const {
+std::uint64_t DatasetReader::stored_rows(std::uint64_t rows) const {
   const std::size_t rank = shape_.size();
   if (rank == 0) refuse("has no dimensions");
   std::vector<hsize_t> chunk(rank);
-  require(H5Pget_chunk(properties, static_cast<int>(rank), chunk.data()), "read how it is stored");
+  require(H5Pget_chunk(properties_.id(), static_cast<int>(rank), chunk.data()),
+          "read how it is stored");
   if (std::ranges::count(chunk, 0u) > 0) refuse("has empty chunks");
   for (std::size_t k = 2; k < rank; ++k)
     if (chunk[k] < shape_[k]) refuse("is stored in a way that result files don't use");
@@ -337,6 +344,9 @@ std::optional<DatasetReader::Chunk> DatasetReader::chunk_at(
 
 void DatasetReader::read_rows(Hdf5Id memory_type, void* values, Rows rows) const {
   if (elements(rows.count) == 0) return;
+  if (rows.first == 0 && (shape_.empty() || rows.count == shape_.front()))
+    return require(H5Dread(dataset_.id(), memory_type, H5S_ALL, H5S_ALL, H5P_DEFAULT, values),
+                   "read its values");
   const Handle selected = own(H5Dget_space(dataset_.id()), H5Sclose, "read its extent");
   std::vector<hsize_t> start(shape_.size(), 0), count(shape_.begin(), shape_.end());
   if (!shape_.empty()) {

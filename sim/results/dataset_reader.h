@@ -72,6 +72,7 @@ class DatasetReader {
   /// Returns all values of a dataset of any shape, in row-major order.
   std::vector<double> numbers() const;
   std::vector<std::int64_t> integers() const;
+  std::string bytes() const;
   /// Returns the values at one index of the first dimension, which must exist.
   std::vector<double> numbers_of_row(std::uint64_t row) const;
   /// The bytes per value.
@@ -83,7 +84,7 @@ class DatasetReader {
 
  private:
   std::uint64_t stored_bytes(std::uint64_t rows) const;
-  std::uint64_t stored_rows(Hdf5Id properties, std::uint64_t rows) const;
+  std::uint64_t stored_rows(std::uint64_t rows) const;
   struct Chunk {
     std::uint64_t address, bytes;
   };
@@ -97,7 +98,8 @@ class DatasetReader {
   std::uint64_t elements(std::uint64_t rows) const;
 
   Hdf5Id file_;
-  Handle dataset_, type_;
+  Handle dataset_, properties_, type_;
+  mutable std::uint64_t checked_rows_ = 0;  ///< by require_stored()
   std::vector<std::uint64_t> shape_;
 };
 

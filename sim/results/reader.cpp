@@ -275,10 +275,8 @@ void read_scenario(Inspection& inspection, ResultFile& result) {
                [&](const DatasetReader& reader) { result.scenario = reader.text(); });
   const auto text_in = [&](std::string_view name) {
     std::optional<std::string> text;
-    with_dataset(inspection, fixed_dataset("/", name), [&](const DatasetReader& reader) {
-      const std::vector<std::int64_t> bytes = reader.integers();
-      text.emplace(bytes.begin(), bytes.end());
-    });
+    with_dataset(inspection, fixed_dataset("/", name),
+                 [&](const DatasetReader& reader) { text = reader.bytes(); });
     return text;
   };
   const std::string earlier = result.summary.attributes.script_notes + '\n';  // before /notes

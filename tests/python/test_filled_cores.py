@@ -152,7 +152,7 @@ class Forks(InFolder):
 @unittest.skipIf(_engine.usable_cores() < 2, "needs two cores")
 class Signals(InFolder):
     SCRIPT = textwrap.dedent("""
-        import sys, consim
+        import sys, consim.sweep_forks
         consim.sweep_forks.SECONDS = 0
         arms = {"short": {"run.steps": 10}, "a": {"seed": 1}, "b": {"seed": 2}}
         consim.sweep("quadratic-ring", set={"run.steps": 10**8, "run.record_every_steps": 10**4}, arms=arms,
@@ -167,7 +167,7 @@ class Signals(InFolder):
                 command = [sys.executable, "-c", self.SCRIPT, folder]
                 with subprocess.Popen(command, stderr=subprocess.PIPE, text=True, start_new_session=True) as caller:
                     try:
-                        self.wait_until(lambda paths=paths: all(map(os.path.exists, paths)))
+                        self.wait_until(lambda paths=paths: all(map(os.path.exists, paths)) or caller.poll())
                         (os.killpg if number == signal.SIGINT else os.kill)(caller.pid, number)
                         errors = caller.communicate(timeout=60)[1]  # the forks hold the pipe open too
                     finally:
@@ -193,8 +193,8 @@ class Serial(concurrent.futures.ThreadPoolExecutor):
         self.waves, self.fails, self.failed = {}, fails, 0
 
     def submit(self, function, run, *others):
-        future, name = concurrent.futures.Future(), pathlib.Path(run["output"]).name
-        if "timing" not in name:
+        future, name = concurrent.futures.Future(), pathlib.Path(run.get("output", "")).name
+        if name and "timing" not in name:
             self.waves.setdefault(others[-1], []).append(name)
         if self.fails(name):
             self.failed += 1
@@ -223,12 +223,12 @@ class Lookahead(InFolder):
                 self.assertLessEqual(max(map(len, many.waves.values())), 16)
                 self.assertLess(len(many.waves), len(one.waves))
                 self.assertEqual(self.compare(again, f"{question}-1", **options), answer)
-                self.assertEqual(again.names - one.names, set())  # a finished comparison trains nothing new
+                self.assertEqual(again.names, set())  # a finished comparison trains nothing new
 
     def test_a_failure_counts_only_if_the_search_needs_that_run(self):
         one = Serial(1)
         answer = self.compare(one, "one", lengths=[0.5])
-        many = Serial(16, fails=lambda name: "timing" not in name and name not in one.names)
+        many = Serial(16, fails=lambda name: name and "timing" not in name and name not in one.names)
         self.assertEqual(self.compare(many, "many", lengths=[0.5]), answer)
         self.assertGreater(many.failed, 0)
         with self.assertRaisesRegex(consim.InputError, "^ddp: .*this run fails"):

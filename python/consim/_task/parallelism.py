@@ -5,6 +5,7 @@ generator. A process costs a fork, and then less in each step than the lock does
 objects, and lacks the threads behind writers and pools. So unless the user chooses with `processes=`:
 
 * Code that may have side effects gets a single worker, on the calling thread.
+* So do very short steps, unless the user gives `threads=`.
 * Otherwise all kinds of workers give bitwise the same results, and timings may decide.
 * A dataset that isn't self-contained is read in the calling process and in one order, whichever workers compute."""
 
@@ -24,6 +25,7 @@ from consim._gradients.runner import Setup
 from consim._gradients.worker import Worker
 from consim._loss.custom_metrics import accumulates
 from consim._state import reach
+from consim._state.findings import Findings
 from consim._state.footprint import Footprint
 from consim._state.rehearsal import Rehearsal
 from consim._state.replicas import Replicas, lock_of
@@ -31,6 +33,7 @@ from consim._task.task import Task
 from consim._torch import compat, torch_state
 from consim._torch.nested import as_containers, tensors_in
 
+_BRIEF_SECONDS = 6e-4  # of a step; handing it to another worker would take longer than replaying it
 _SECONDS_PER_WORKER = 1.0  # of computation; a fork and its first step take about a tenth of that
 
 
@@ -132,6 +135,12 @@ def _try_reading(samples: UserSamples, training: Setup, reason: str) -> tuple[st
 def take_turns(replicas: Replicas) -> bool:
     """Whether threads would have to take turns for whole steps."""
     return bool(replicas.findings.draws or replicas.findings.attribute_bytes or replicas.is_borrowed)
+
+
+def is_brief(findings: Findings, batch_size: int) -> bool:
+    """Whether the steps are so short that several workers would be slower than one."""
+    seconds, samples = findings.fastest_step
+    return (seconds + findings.fastest_read) * batch_size / samples < _BRIEF_SECONDS
 
 
 def is_long(training: Setup, steps_per_worker: float, batch_size: int) -> bool:

@@ -60,6 +60,7 @@ from consim._updates.optimizers import Optimizer
 
 Loss = Callable[[Any, Any], Tensor]
 
+_ANY_WORKERS = 2**31 - 1
 _KEPT_BYTES = 32 << 20  # up to this size in all, the nodes' modules keep the memory of their parameters
 _MODULE_BYTES = 14_000  # resident, for each module of a replica: 12 kB in an MLP, and 14 kB in ResNet-20
 
@@ -73,6 +74,7 @@ class Plan:
     in_processes: bool  # whether even a short run has worker processes
     limits: parallelism.Limits = dataclasses.field(default_factory=parallelism.Limits)
     replays: bool = False
+    has_one_worker: bool = False  # unless the caller has chosen the workers
 
 
 class Runner:
@@ -257,7 +259,7 @@ class Training:
             local_samples=local_test.sizes if local_test else numpy.zeros(0, numpy.int64),
             numerics=" in use" * self.uses_kernels + calls + ", device backend" * self._holds_rows,
             in_processes=self.in_processes,
-            most_workers=1 if self._runner.options.is_automatic and self._plan.limits.one_worker else 1024,
+            most_workers=1 if self._plan.has_one_worker else _ANY_WORKERS,
             reads_in_order=bool(self._ordered),
             maps_rows=self.replicas.maps_rows and not self._holds_rows,
             moves_gradients=bool(self.replicas.moves_gradients),
@@ -423,7 +425,9 @@ class Training:
         batching = None
         if options.allows_kernels and (self._holds_rows or suits_cpu):
             batching = choice.find_batching(self, settings, self._holds_rows, limits.side_effect)
-        may_fork = options.in_processes is None and self._workers > 1 and not (self._holds_rows or limits.one_worker)
+        is_brief = not options.requested_threads and parallelism.is_brief(runner.findings, settings.batch_size)
+        has_one_worker = options.is_automatic and bool(limits.one_worker or is_brief)
+        may_fork = options.in_processes is None and self._workers > 1 and not (self._holds_rows or has_one_worker)
         wants_processes = options.in_processes or (may_fork and parallelism.take_turns(self.replicas))
         in_processes = wants_processes and processes.can_train_in_forks()
         if options.in_processes and not in_processes:
@@ -432,7 +436,7 @@ class Training:
             )
         is_slow = options.allows_kernels and not (self.uses_kernels and PlainMlp.of(self.replicas.first))
         replays = is_slow and choice.can_replay(self, limits.one_worker or limits.reading or limits.sensing)
-        return Plan(self.uses_kernels, batching, in_processes, limits, replays)
+        return Plan(self.uses_kernels, batching, in_processes, limits, replays, has_one_worker)
 
     def _suits_kernels(self) -> bool:
         first = self.replicas.first

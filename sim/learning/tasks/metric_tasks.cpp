@@ -11,8 +11,8 @@
 namespace consim::sim {
 namespace {
 
-// Columns of one task of fold_waiting. Their mean takes 1 MiB.
-constexpr std::int64_t kFoldedColumns = 128 * kPiece;
+// Columns of one task of fold_waiting. Their mean takes 256 KiB, which stays in the cache.
+constexpr std::int64_t kFoldedColumns = 32 * kPiece;
 
 template <class Work>
 void for_each_piece(ColumnRange columns, const Work& work) {
