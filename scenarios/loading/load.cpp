@@ -275,6 +275,15 @@ std::vector<Difference> differences(const Scenario& a, const Scenario& b) {
   return differences_from(a)(b);
 }
 
+std::string matching_label(const std::string& given, const std::vector<std::string>& labels) {
+  if (std::ranges::contains(labels, given)) return given;
+  const auto ends_so = [&](const std::string& label) {
+    return label.ends_with(", " + given) || label.ends_with("," + given);
+  };
+  return std::ranges::count_if(labels, ends_so) == 1 ? *std::ranges::find_if(labels, ends_so)
+                                                     : given;
+}
+
 std::string run_text(const Scenario& scenario) {
   std::string text;
   for (const Leaf& leaf : leaves_of(without_locations(scenario)))

@@ -156,9 +156,11 @@ class Runs(unittest.TestCase):
         task = {"loss": F.cross_entropy, "train": data, "test": data}
         model = nn.Sequential(nn.Linear(64, 128), nn.GELU(), nn.Linear(128, 3))
         for nodes, uses_kernels in ((4, kernels._OUTRUNS_BLAS), (16, False)):
+            keys = {"topology.nodes": nodes, "workload.batch_size": 4}
             with mock.patch.object(kernels, "_call", wraps=kernels._call) as call:
-                consim.run(SCENARIO, set={"topology.nodes": nodes, "workload.batch_size": 4}, model=model, **task)
-            self.assertEqual(call.called, uses_kernels)
+                with mock.patch("torch.vmap", wraps=torch.vmap) as vmap:
+                    consim.run(SCENARIO, set=keys, model=model, **task)
+            self.assertEqual((call.called, vmap.called), (uses_kernels, nodes == 16))
 
     @current
     def test_a_convolutional_model_trains_as_without_them(self):
