@@ -1,6 +1,6 @@
 """How many of 32 cores a comparison keeps usefully busy, from the durations of its runs.
 
-    PYTHONPATH=build/release/python python3 bench/idle_cores.py [--cores N]
+    PYTHONPATH=build/release/python python3 bench/idle_cores.py [--cores N] [NAME]
 
 An executor that claims this many workers executes one run after another, and times them. The runs of each sweep are
 then scheduled on the cores in their order. A run is useful if the same comparison also has it with a single worker.
@@ -56,7 +56,8 @@ def makespan(durations: list[float], cores: int) -> float:
 
 def tasks() -> dict[str, tuple[Any, dict[str, Any]]]:
     def of_job(job: own_models.Job, cluster: dict[str, Any], **keys: Any) -> tuple[Any, dict[str, Any]]:
-        scenario = job.scenario() | {"cluster": cluster, "run": {"steps": 200}, **keys}
+        scenario = job.scenario() | {"cluster": cluster, "run": {"steps": 120}, **keys}
+        scenario["topology"] = {"family": "ring", "nodes": 4}
         return scenario, job.arguments(test_samples=2000)
 
     torch.manual_seed(0)
@@ -64,7 +65,6 @@ def tasks() -> dict[str, tuple[Any, dict[str, Any]]]:
     return {
         "MLP, SGD, 1 Gbit/s": of_job(own_models.mlp(64, 96, 200), SLOW),
         "CNN, AdamW, 10 Gbit/s": of_job(own_models.small_cnn(), FAST, optimizer=adamw),
-        "non-iid-torus": ("non-iid-torus", {"threads": 1, "progress": False}),
     }
 
 
@@ -88,11 +88,13 @@ def measure(scenario: Any, arguments: dict[str, Any], cores: int) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--cores", type=int, default=32)
-    cores = parser.parse_args().cores
+    parser.add_argument("name", nargs="?", default="", help="a substring that selects the tasks (default: all)")
+    options = parser.parse_args()
     warnings.simplefilter("ignore")
     print(f"{'task':<24}{'as asked':>9}{'lookahead':>11}{'needed':>9}{'executed':>10}")
     for name, task in tasks().items():
-        print(f"{name:<24}{measure(*task, cores)}", flush=True)
+        if options.name in name:
+            print(f"{name:<24}{measure(*task, options.cores)}", flush=True)
 
 
 if __name__ == "__main__":

@@ -81,12 +81,14 @@ int run_comparison(const CompareOptions& options) try {
   note_idle_machines("compare");
   NotePrinter notes;
   const auto execute = [&](const run::TrialSweep& next) {
-    const int code =
-        execute_stage({next.sweep, run::is_noise_of_trials, next.is_timing}, options.work, notes);
+    const auto is_noise = [&](const base::Note& note) {
+      return next.is_optional || run::is_noise_of_trials(note);
+    };
+    const int code = execute_stage({next.sweep, is_noise, next.is_timing}, options.work, notes);
     if (code > kEndedEarly) throw StageInterrupted{code};
   };
   const auto jobs = [&] {  // the ranks of one srun must all plan the same sweeps
-    const run::PlannedRun training{.scenario = design.base};
+    const run::PlannedRun training{.scenario = design.base, .output = {}};
     const auto gpus = run::gpus_of_batch({training}, options.work.device, models::usable_gpus);
     return own_rank().count > 1 ? 1 : options.work.count(gpus.size());
   };

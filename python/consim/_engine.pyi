@@ -1206,6 +1206,14 @@ def is_result_file(file: str) -> bool: ...
 
 def named_text(name: str) -> tuple[str, str]: ...
 
+class CaughtSignals:
+    """Defers stop signals as a run does."""
+
+    def __init__(self) -> None: ...
+
+    def close(self) -> None:
+        """Raises the signal, if any."""
+
 def signal_is_pending() -> bool: ...
 
 def runs_are_abandoned() -> bool:

@@ -202,7 +202,7 @@ def _execute(
     Returns False instead of raising InputError if the sweep is optional."""
     code = {name: codes.get(arm, {}) for name, (_, arm) in arms.items()}
     roles = {name: (method, "timing" if is_timing else "training") for name, (method, _) in arms.items()}
-    heard = sweeps.Warner(lambda _: True) if is_timing else warn
+    heard = sweeps.Warner(lambda _: True) if is_timing or is_optional else warn
     with contextlib.suppress(*[_engine.InputError] * is_optional):
         done = studies.execute_stage({**given, "arm_code": code, "role": roles.get}, source, heard)
         for name in sorted(done.failures.keys() - done.results.keys()):  # the others have the cause in their results

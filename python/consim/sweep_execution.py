@@ -104,7 +104,7 @@ class Execution:
         self.planned, self.work = planned, work
         self.executor, self.progress = arguments["executor"], arguments["progress"]
         self.forks: Forks | None = arguments["forks"] if self.executor is None else None
-        self.pool: concurrent.futures.ProcessPoolExecutor | None = None  # of `forks`, once it is the executor
+        self.pool: pools.Forked | None = None  # of `forks`, once it is the executor
         self.repeats: dict[int, Callable[[], list[Note]]] = {}  # execute the pool's runs in this process instead
         self.arm_code: Mapping[str, Mapping[str, Any]] = arguments.get("arm_code") or {}
         title = "trials" if planned.is_tuning else "sweep"
@@ -150,7 +150,7 @@ class Execution:
         finally:
             self._release()
             _cancel(list(self.running.values()))
-            self._close_pool()
+            self._close_pool(kills=_engine.runs_are_abandoned())
 
     def run(self) -> Iterator[Note]:
         """Yields the notes of the runs as they end, and then those of the results that were reused."""
@@ -169,6 +169,8 @@ class Execution:
             signals.raise_held()
             self._show_progress()
             self._start_forks()
+            if self.pool is not None and _engine.signal_is_pending():
+                self.marker.remove()  # the signal has its effect once the runs have stopped
             # An executor has its own queue, so it gets all runs that are ready.
             claimed = self.planned.claim_ready(1 if self.executor is None else self.total)
             for i, (run, begin_from) in claimed.items():
@@ -241,19 +243,22 @@ class Execution:
         if (jobs := self.forks.jobs(planned, self.planned.left(), list(works.values()))) > 1:
             self.parcel = parcel.Inherited({**vars(self.work), "arms": self.arm_code}, None, str(self.marker.path))
             self.marker.create()
-            self.executor = self.pool = pools.forked(jobs)
+            try:
+                self.executor = self.pool = pools.Forked(jobs)
+            except OSError:  # the system allows no more processes
+                self.forks.have_died = True
 
     def _repeat(self, i: int) -> list[Note]:
         """Goes on in this process after a fork has died, which usually means that the memory has run out."""
         if self.forks is not None:
             self.forks.have_died = True
-        self._close_pool()
+        self._close_pool(kills=True)
         return self.repeats.pop(i)()
 
-    def _close_pool(self) -> None:
-        if self.pool is not None:
-            self.pool.shutdown(cancel_futures=True)
+    def _close_pool(self, kills: bool) -> None:
+        if (pool := self.pool) is not None:
             self.executor = self.pool = None
+            pool.close(kills)
 
     def _end(self, i: int, result: Callable[[], Outcome]) -> list[Note]:
         name = self.all[i]["name"]

@@ -4,6 +4,7 @@
 #include <csignal>
 #include <cstdint>
 #include <mutex>
+#include <optional>
 
 #include "base/stop_request.h"
 
@@ -96,6 +97,12 @@ bool CaughtSignals::is_pending() {
 
 void bind_signals(nanobind::module_& module) {
   using namespace nanobind::literals;
+  struct Scope {
+    std::optional<CaughtSignals> caught{std::in_place};
+  };
+  nanobind::class_<Scope>(module, "CaughtSignals", "Defers stop signals as a run does.")
+      .def(nanobind::init<>())
+      .def("close", [](Scope& scope) { scope.caught.reset(); }, "Raises the signal, if any.");
   module.def("signal_is_pending", &CaughtSignals::is_pending);
   module.def(
       "runs_are_abandoned", [] { return g_is_abandoned.load(); },

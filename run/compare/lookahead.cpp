@@ -12,6 +12,8 @@
 
 #include "base/errors.h"
 #include "base/random.h"
+#include "run/answers/answer_files.h"
+#include "sim/record/checkpoint_file.h"
 
 namespace consim::run {
 namespace {
@@ -31,15 +33,29 @@ struct Known {
   std::vector<double> reference;  ///< the values of the first measurement
 };
 
+/// What the worlds ask for beyond that, with the weights of their votes.
+struct Votes {
+  std::map<TrialRun, double> trainings;
+  std::map<Length, double> timings;
+};
+
 /// Thrown when a world needs a time that can't be guessed.
 struct Unforeseeable {};
 
 double doublings(double from, double to) { return std::log2(to / from); }
 
+void remove_if_failed(const std::filesystem::path& result) {
+  base::AllProblems().of([&] {
+    if (results::read_summary(result).status != results::Status::kFailed) return;
+    remove_file(record::checkpoint_path(result));
+    remove_file(result);
+  });
+}
+
 class World final : public Trials {
  public:
   World(const ComparisonDesign& design, const Trials& real, const Known& known,
-        std::uint64_t number, std::map<TrialRun, double>& votes)
+        std::uint64_t number, Votes& votes)
       : design_(design),
         real_(real),
         known_(known),
@@ -53,6 +69,7 @@ class World final : public Trials {
 
   double least_seconds(const Method& method, std::int64_t steps) override {
     if (known_.seconds.contains({&method, steps})) return known_.seconds.at({&method, steps});
+    votes_.timings[{&method, steps}] += weight_;
     const auto given = known_.seconds.find({&method, length().steps});
     const double seconds = given == known_.seconds.end() ? INFINITY : given->second;
     return seconds * static_cast<double>(steps) / static_cast<double>(length().steps);
@@ -88,7 +105,7 @@ class World final : public Trials {
 
  private:
   void vote(const std::vector<TrialRun>& runs) {
-    for (const TrialRun& run : runs) votes_[run] += weight_;
+    for (const TrialRun& run : runs) votes_.trainings[run] += weight_;
     if (!runs.empty()) weight_ *= kDiscount;
   }
 
@@ -120,7 +137,7 @@ class World final : public Trials {
   const Known& known_;
   std::map<TrialRun, double> scores_;
   base::RandomStream random_;
-  std::map<TrialRun, double>& votes_;
+  Votes& votes_;
   double weight_ = 1;
 };
 
@@ -136,7 +153,7 @@ class Lookahead final : public Trials {
     return real_.stays_at_chance(method, steps, rate);
   }
   double least_seconds(const Method& method, std::int64_t steps) override {
-    if (known_.seconds.contains({&method, steps})) return known_.seconds.at({&method, steps});
+    run_ahead(real_.timing_runs(method, steps));
     return known_.seconds[{&method, steps}] = real_.least_seconds(method, steps);
   }
   RunCost full_cost(const Method& method, std::int64_t steps, double rate) override {
@@ -147,7 +164,7 @@ class Lookahead final : public Trials {
                              const std::vector<double>& rates,
                              const std::vector<std::uint64_t>& seeds) override {
     const std::vector<TrialRun> runs = trial_runs(method, TrialKind::kSearch, steps, rates, seeds);
-    const std::vector<TrialRun> ahead = train_ahead(runs);
+    const std::vector<TrialRun> ahead = run_ahead(runs);
     const std::vector<double> all = real_.scores(method, steps, rates, seeds);
     learn(runs);
     learn(ahead);
@@ -156,7 +173,7 @@ class Lookahead final : public Trials {
 
   Measured measure(const Method& method, std::int64_t steps, double rate) override {
     const std::vector<TrialRun> ahead =
-        train_ahead(trial_runs(method, TrialKind::kTest, steps, {rate}, design_.fresh_seeds()));
+        run_ahead(trial_runs(method, TrialKind::kTest, steps, {rate}, design_.fresh_seeds()));
     const Measured measured = real_.measure(method, steps, rate);
     if (known_.reference.empty()) known_.reference = measured.values;
     learn(ahead);
@@ -165,52 +182,62 @@ class Lookahead final : public Trials {
 
  private:
   void learn(const std::vector<TrialRun>& runs) {
+    if (criterion().metric.column.empty()) return;  // a run that the search needs has to set it
     base::AllProblems ignored;  // the search reports those of the runs that it needs
     for (const TrialRun& run : runs)
       if (run.kind == TrialKind::kSearch)
         ignored.of([&] { known_.scores.emplace(run, real_.score_of(run)); });
   }
 
-  /// Returns the runs that the search may still ask for, from the likeliest.
-  std::vector<TrialRun> foreseen() const {
-    std::map<TrialRun, double> votes;
+  /// Returns the timing-only runs or the trainings that the search may ask for, from the likeliest.
+  std::vector<TrialRun> foreseen(bool is_timing) const {
+    Votes all;
     for (std::uint64_t number = 0; number < kWorlds; ++number) try {
-        World world(design_, real_, known_, number, votes);
+        World world(design_, real_, known_, number, all);
         search_methods(design_, world);
       } catch (const Unforeseeable&) {
       } catch (const base::InputError&) {  // such as a baseline that diverges
       }
+    std::map<TrialRun, double> votes;
+    if (!is_timing)
+      votes = std::move(all.trainings);
+    else
+      for (const auto& [length, weight] : all.timings)
+        for (const TrialRun& run : real_.timing_runs(*length.first, length.second))
+          votes[run] = weight;
     auto runs = votes | std::views::keys | std::ranges::to<std::vector>();
     std::ranges::stable_sort(runs, std::greater(), [&](const auto& run) { return votes.at(run); });
     return runs;
   }
 
   /// Executes the needed runs together with others, if cores would be idle. Returns the others.
-  std::vector<TrialRun> train_ahead(std::vector<TrialRun> needed) {
+  std::vector<TrialRun> run_ahead(std::vector<TrialRun> needed) {
     const auto is_stored = [&](const TrialRun& run) { return exists(real_.path_of(run)); };
     std::erase_if(needed, is_stored);
     if (needed.empty() || has_failed_) return {};
-    const std::ptrdiff_t spare = jobs_() / real_.cores_per_run() - std::ssize(needed);
+    const std::ptrdiff_t spare = real_.runs_at_once(jobs_()) - std::ssize(needed);
     if (spare <= 0) return {};
-    least_seconds(design_.methods.front(), length().steps);  // which the worlds scale
+    const bool is_timing = needed.front().kind == TrialKind::kTiming;
+    if (!is_timing) least_seconds(design_.methods.front(), length().steps);  // the worlds scale it
     const std::set<TrialRun> asked(needed.begin(), needed.end());
     // A longer run would hold up the search.
     const std::int64_t longest = std::max(needed.front().steps, length().steps);
     const std::filesystem::path folder = real_.path_of(needed.front()).parent_path();
-    std::vector<TrialRun> ahead = foreseen();
+    std::vector<TrialRun> ahead = foreseen(is_timing);
     std::erase_if(ahead, [&](const TrialRun& run) {
-      return asked.contains(run) || run.steps > longest || is_stored(run) ||
+      return asked.contains(run) || (run.steps > longest && !is_timing) || is_stored(run) ||
              real_.path_of(run).parent_path() != folder;
     });
     ahead.resize(static_cast<std::size_t>(std::min(spare, std::ssize(ahead))));
     needed.append_range(ahead);
+    // If the search needs a run that fails here, it executes it again, and reports that.
     try {
       real_.execute(needed, /*is_optional=*/true);
-      return ahead;
-    } catch (const base::InputError&) {  // it comes again if the needed runs are its cause
+    } catch (const base::InputError&) {
       has_failed_ = true;
-      return {};
     }
+    for (const TrialRun& run : needed) remove_if_failed(real_.path_of(run));
+    return ahead;
   }
 
   const ComparisonDesign& design_;

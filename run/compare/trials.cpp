@@ -11,6 +11,7 @@
 #include "base/description/document.h"
 #include "base/errors.h"
 #include "base/hash.h"
+#include "base/memory.h"
 #include "base/option_names.h"
 #include "run/answers/answer_files.h"
 #include "run/assembly/assemble.h"
@@ -31,7 +32,8 @@ using scenarios::Scenario;
 
 constexpr std::int64_t kCurvePoints = 10;
 constexpr std::int64_t kMaxValidationSamples = 5000;
-constexpr double kFlopsPerWorker = 2e7;  // of a gradient; with fewer, workers wait for each other
+constexpr double kBytesPerParameter = 32;  // of each node: its model, optimizer and messages
+constexpr double kFlopsPerWorker = 2e7;    // of a gradient; with fewer, workers wait for each other
 
 std::string short_hash(const std::string& text) {
   base::Hash64 hash;
@@ -103,6 +105,12 @@ bool has_all_steps(const fs::path& path) {
     if (other.extension() == ".h5" && other.filename().string().starts_with(arm))
       return StoredRun(results::read_description(other)).scenario().run.record_every_steps == 1;
   return false;
+}
+
+std::vector<TrialRun> timed_with(const Method& method, std::int64_t steps,
+                                 const std::vector<std::uint64_t>& seeds) {
+  const double rate = method.scenario.optimizer.learning_rate.peak;
+  return trial_runs(method, TrialKind::kTiming, steps, {rate}, seeds);
 }
 
 RunCost cost_of(const ResultFile& file) {
@@ -182,7 +190,7 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
     for (scenarios::Phase& phase : plain.scenario.phase)
       if (phase.algorithm) phase.algorithm->control = {};
   }
-  const ResultFile file = read_trial(timings(plain, 0, {design.base.seed}).front());
+  const ResultFile file = read_trial(run(timed_with(plain, 0, {design.base.seed})).front());
   const auto steps = static_cast<double>(file.summary.totals.steps_done);
   length_ = {file.summary.totals.steps_done,
              static_cast<double>(file.steps.back().step) / file.steps.back().epoch};
@@ -199,6 +207,8 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
                          file.work.per_sample.flops * static_cast<double>(workload->batch_size);
     cores_per_run_ = static_cast<int>(
         std::clamp<double>(flops / kFlopsPerWorker, 1, nodes(design.base.topology)));
+    run_bytes_ += kBytesPerParameter * static_cast<double>(file.work.parameters) *
+                  static_cast<double>(clients(design.base));
     validation_samples_ = workload->validation_samples > 0
                               ? workload->validation_samples
                               : std::clamp<std::int64_t>(samples / 5, 1, kMaxValidationSamples);
@@ -228,9 +238,9 @@ Scenario ComparisonTrials::scenario_for(const TrialRun& trial) const {
       metric.empty() ||
       measure_of(analysis::parse_quantity(metric)).samples != results::Samples::kLocalTest)
     run.evaluate_local_models = sim::LocalModels::kNever;
-  // The search reads no metrics of steps, but a control may.
+  // The search reads no metrics of steps, but a control and estimates do.
   if (kind == TrialKind::kSearch && method->coupling != Coupling::kBoth && interval > 2 &&
-      !has_all_steps(path_of(trial))) {
+      run.estimates != scenarios::Estimates::kAlways && !has_all_steps(path_of(trial))) {
     run.record_every_steps = interval;
     run.measures_all_steps = false;
   }
@@ -276,7 +286,6 @@ void ComparisonTrials::execute(const std::vector<TrialRun>& runs, bool is_option
     arms.push_back(arm_table(name, documents[arms.size()], seed_axis(seeds[name])));
   next.sweep.document = derived_document(sweep_table("trial.toml", {}, std::move(arms)), source);
   execute_(next);
-  for (const TrialRun& run : runs) executed_.insert(path_of(run));
 }
 
 std::vector<fs::path> ComparisonTrials::run(const std::vector<TrialRun>& runs) {
@@ -288,7 +297,13 @@ std::vector<fs::path> ComparisonTrials::run(const std::vector<TrialRun>& runs) {
     if (run.kind != TrialKind::kTiming) trained_steps_.emplace(path, run.steps);
   }
   if (!missing.empty()) execute(missing);
+  executed_.insert(paths.begin(), paths.end());
   return paths;
+}
+
+int ComparisonTrials::runs_at_once(int jobs) const {
+  const double room = static_cast<double>(base::usable_memory()) / 2 / run_bytes_;
+  return static_cast<int>(std::min<double>(jobs / cores_per_run_, room));
 }
 
 std::pair<std::size_t, double> ComparisonTrials::effort() const {
@@ -301,26 +316,27 @@ std::pair<std::size_t, double> ComparisonTrials::effort() const {
 double ComparisonTrials::value_of(const ResultFile& file) {
   if (!file.summary.is_complete()) return results::kNone;
   if (criterion_.metric.column.empty()) {
-    criterion_ = criterion_of(design_.options, &file);
-    const analysis::Quantity& metric = criterion_.metric;
+    const Criterion criterion = criterion_of(design_.options, &file);
+    const analysis::Quantity& metric = criterion.metric;
     if ((metric.group != "evaluations" && metric.group != "metrics") || metric.within ||
         metric.how != analysis::Reduction::kLast || measure_of(metric).units != "1")
       design_.options.reject("metric", fmt::format("found \"{}\"", design_.options.metric),
                              "expected the quality of the final model, such as test_accuracy");
+    criterion_ = criterion;
   }
   return quantity_of(file, criterion_.metric).value_or(results::kNone);
 }
 
-std::vector<fs::path> ComparisonTrials::timings(const Method& method, std::int64_t steps,
-                                                const std::vector<std::uint64_t>& seeds) {
-  const double rate = method.scenario.optimizer.learning_rate.peak;
-  return run(trial_runs(method, TrialKind::kTiming, steps, {rate}, seeds));
+std::vector<TrialRun> ComparisonTrials::timing_runs(const Method& method,
+                                                    std::int64_t steps) const {
+  if (method.coupling == Coupling::kBoth) return {};
+  std::vector<std::uint64_t> seeds = design_.fresh_seeds();
+  if (!has_random_times(method)) seeds.resize(1);
+  return timed_with(method, steps, seeds);
 }
 
 std::vector<fs::path> ComparisonTrials::timings(const Method& method, std::int64_t steps) {
-  std::vector<std::uint64_t> seeds = design_.fresh_seeds();
-  if (!has_random_times(method)) seeds.resize(1);
-  const auto paths = timings(method, steps, seeds);
+  const auto paths = run(timing_runs(method, steps));
   timing_notes_[method.name] = read_trial(paths.front(), {}).notes;
   return paths;
 }
@@ -382,7 +398,7 @@ Measured ComparisonTrials::measure(const Method& method, std::int64_t steps, dou
   const std::vector<fs::path> trained =
       run(trial_runs(method, TrialKind::kTest, steps, {rate}, seeds));
   const std::vector<fs::path> timed =
-      method.coupling != Coupling::kNone ? trained : timings(method, steps, seeds);
+      method.coupling != Coupling::kNone ? trained : run(timed_with(method, steps, seeds));
   const double share = 1 / static_cast<double>(seeds.size());
   Measured measured{steps, rate};
   for (std::size_t s = 0; s < seeds.size(); ++s) {

@@ -5,7 +5,7 @@
 //   trials.scores(method, 160, {0.2, 0.4}, {1});          // on validation samples
 //   trials.measure(method, 160, 0.4);                     // with fresh seeds, on the test samples
 //
-// Each request is a sweep of its own, which trains only what the folder lacks. The folder has:
+// Each request is a sweep, which trains only what the folder lacks. The folder has:
 //
 //   trainings/       the trainings that serve every cluster (design.h)
 //   cluster-HASH/    the timing-only runs on one cluster, and the trainings that depend on it
@@ -34,7 +34,7 @@ struct TrialSweep {
   /// The method of each of its arms, valid while the sweep executes.
   std::map<std::string, const Method*> arms = {};
   bool is_timing = false;    ///< its runs are quick, and the answer has those notes that matter
-  bool is_optional = false;  ///< nobody sees its InputError
+  bool is_optional = false;  ///< its notes and its InputError aren't shown
 };
 /// Executes a sweep to its end.
 using ExecuteTrials = std::function<void(const TrialSweep&)>;
@@ -119,8 +119,8 @@ class ComparisonTrials final : public Trials {
 
   /// Returns the baseline's communication time over its compute time.
   double communication_ratio() const { return ratio_; }
-  /// Returns the number of cores that one training keeps busy.
-  int cores_per_run() const { return cores_per_run_; }
+  /// Returns the number of trainings that keep this many cores busy, or fill half of the memory.
+  int runs_at_once(int jobs) const;
   const std::string& collective() const { return collective_; }
   std::int64_t validation_samples() const { return validation_samples_; }
   /// Returns the number of trainings that the search has asked for, and their steps in multiples of
@@ -131,8 +131,11 @@ class ComparisonTrials final : public Trials {
   /// Returns the scenario that repeats the first of these runs on the real cluster.
   scenarios::Scenario scenario_of(const Method& method, const Measured& measured) const;
 
+  /// Returns the timing-only runs that least_seconds() needs.
+  std::vector<TrialRun> timing_runs(const Method& method, std::int64_t steps) const;
   std::filesystem::path path_of(const TrialRun& run) const;
-  /// Executes runs of one folder as a sweep, without counting them in effort().
+  /// Executes runs of one folder as a sweep, without counting them in effort(). A request for one
+  /// of them then finds its result.
   void execute(const std::vector<TrialRun>& runs, bool is_optional = false);
   /// Returns the entry of scores() for a run that was executed.
   double score_of(const TrialRun& run);
@@ -142,8 +145,6 @@ class ComparisonTrials final : public Trials {
   std::string arm_of(const TrialRun& run) const;
   /// Executes those of the runs that this call hasn't yet, and returns the results' paths.
   std::vector<std::filesystem::path> run(const std::vector<TrialRun>& runs);
-  std::vector<std::filesystem::path> timings(const Method& method, std::int64_t steps,
-                                             const std::vector<std::uint64_t>& seeds);
   std::vector<std::filesystem::path> timings(const Method& method, std::int64_t steps);
   double value_of(const results::ResultFile& file);
 
@@ -153,6 +154,7 @@ class ComparisonTrials final : public Trials {
   GivenLength length_;
   double ratio_ = 0, step_seconds_ = 0;
   int cores_per_run_ = 1;
+  double run_bytes_ = 3e8;  ///< a process with small data, and then the nodes
   std::string collective_;
   std::int64_t validation_samples_ = 0;
   Criterion criterion_;

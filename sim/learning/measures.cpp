@@ -16,9 +16,7 @@
 namespace consim::sim {
 namespace {
 
-// From this size on, running means leave the cache, and one pass over all rows is faster.
-constexpr std::int64_t kCachedColumns = 32 * kPiece;
-// The most bytes of one stage's rows that may wait only for that gain.
+// The most bytes of one stage's rows that may wait only because one pass over them is faster.
 constexpr std::size_t kWaitingBytes = std::size_t{32} << 20;
 
 // Splits the columns into enough parts to keep threads busy, or fewer if the partial matrices would
@@ -171,17 +169,16 @@ void Measures::keep_model(StepMoments& step, NodeId node, RowId x) {
 
 // Parameters before and after a step's exchange are in memory until all nodes are there, unless a
 // node is a step ahead. Other rows wait while they are no larger than the running mean would be.
+// Without the need to save memory, all rows wait if the running means would leave the cache.
 bool Measures::can_wait(const StepMoments& step, const StageMoments& stage) const {
   const auto is_this = [&](const auto& open) { return &open.second == &step; };
   const Store& store = work_.store;
-  const auto is_among_first = [&](int count) {
-    return open_steps_.empty() ||
-           std::ranges::any_of(open_steps_ | std::views::take(count), is_this);
-  };
-  if (work_.device()) return is_among_first(2);
+  const bool is_early =
+      open_steps_.empty() || std::ranges::any_of(open_steps_ | std::views::take(2), is_this);
+  if (work_.device()) return is_early;
   if (&stage == &step.gradient && step.probed) return false;
   if (!store.saves_memory)
-    return is_among_first(3) && store.dimension >= kCachedColumns &&
+    return is_early && store.dimension >= kFoldedColumns &&
            store.pool.row_bytes() * static_cast<std::size_t>(store.nodes) <= kWaitingBytes;
   const auto first =
       std::ranges::find_if(open_steps_, [](const auto& open) { return !open.second.is_settled; });
@@ -344,9 +341,13 @@ void Measures::prepare_spread(StepMoments& step) {
 // The last step needs no extra rows, because the nodes never replace their final parameters.
 std::size_t Measures::kept_rows() const {
   std::size_t rows = unscored_.size();
-  for (const auto& [step, moments] : open_steps_)
+  for (const auto& [step, moments] : open_steps_) {
     if (!moments.deviation.empty() && !config_.plan.last(step))
       rows += static_cast<std::size_t>(work_.store.nodes);
+    if (!work_.store.saves_memory)
+      rows += moments.before_mixing.waiting.size() + moments.after_mixing.waiting.size() +
+              moments.after.waiting.size() + moments.gradient.waiting.size();
+  }
   return rows;
 }
 

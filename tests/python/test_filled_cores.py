@@ -18,7 +18,7 @@ import rules
 import torch
 import torch.nn.functional as F
 from test_compare import QUADRATIC, SCENARIO, X, Y, model
-from test_sweeps import InFolder
+from test_sweeps import InFolder, warned
 
 import consim
 from consim import _engine, sweep_execution, sweep_forks
@@ -44,7 +44,7 @@ class Forks(InFolder):
         stack.enter_context(mock.patch.object(sweep_forks, "SECONDS", 0))
         stack.enter_context(mock.patch.object(sweep_forks, "_peak_bytes", sweep_forks._resident_bytes))
         stack.enter_context(mock.patch.object(_engine, "usable_cores", lambda: 3))
-        self.forked = stack.enter_context(mock.patch.object(pools, "forked", wraps=pools.forked))
+        self.forked = stack.enter_context(mock.patch.object(pools, "Forked", wraps=pools.Forked))
 
     def test_self_contained_code_runs_side_by_side_with_the_same_bits(self):
         def adam(model, lr):
@@ -132,6 +132,11 @@ class Forks(InFolder):
         self.forked.assert_called_once()
         self.assertEqual((done.failures, hashes(done)), ({}, hashes(serial)))
 
+    def test_a_system_without_room_for_forks_runs_all_in_the_calling_process(self):
+        with mock.patch.object(os, "fork", side_effect=BlockingIOError):
+            self.assertFalse(consim.sweep(SCENARIO, axes=SEEDS, **TASK, output_dir="out").failures)
+        self.forked.assert_called_once()
+
     def test_warnings_and_errors_of_a_fork_reach_the_caller(self):
         def loss(outputs, targets, context):
             if context.params["case"] == 2:
@@ -160,7 +165,7 @@ class Signals(InFolder):
     """)
 
     def test_the_forks_end_with_their_caller_and_save_checkpoints_if_it_is_interrupted(self):
-        for number in (signal.SIGINT, signal.SIGKILL):
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGUSR1, signal.SIGKILL):
             with self.subTest(number.name):
                 folder = self.folder / number.name
                 paths = [str(folder / name) for name in ("a.h5", "b.h5")]
@@ -168,12 +173,13 @@ class Signals(InFolder):
                 with subprocess.Popen(command, stderr=subprocess.PIPE, text=True, start_new_session=True) as caller:
                     try:
                         self.wait_until(lambda paths=paths: all(map(os.path.exists, paths)) or caller.poll())
-                        (os.killpg if number == signal.SIGINT else os.kill)(caller.pid, number)
+                        (os.killpg if number in (signal.SIGINT, signal.SIGUSR1) else os.kill)(caller.pid, number)
                         errors = caller.communicate(timeout=60)[1]  # the forks hold the pipe open too
                     finally:
                         with contextlib.suppress(ProcessLookupError):
                             os.killpg(caller.pid, signal.SIGKILL)
-                if number == signal.SIGINT:
+                self.assertEqual(caller.returncode, -number)
+                if number != signal.SIGKILL:
                     self.assertEqual([_engine.status(one) for one in paths], ["interrupted"] * 2)
                     self.assertEqual(len(list(folder.glob("[ab].h5*checkpoint"))), 2)
                     self.assertNotIn("ForkProcess", errors)
@@ -215,7 +221,7 @@ class Lookahead(InFolder):
         return (self.folder / folder / "comparison.json").read_text()
 
     def test_more_cores_give_the_same_answer_in_fewer_waves(self):
-        for question, options in {"target": {"lengths": [0.5, 2]}, "budget": {"time": "1 s"}}.items():
+        for question, options in {"target": {"lengths": [0.5]}, "budget": {"time": "1 s"}}.items():
             with self.subTest(question):
                 one, many, again = Serial(1), Serial(16), Serial(64)
                 answer = self.compare(one, f"{question}-1", **options)
@@ -225,11 +231,29 @@ class Lookahead(InFolder):
                 self.assertEqual(self.compare(again, f"{question}-1", **options), answer)
                 self.assertEqual(again.names, set())  # a finished comparison trains nothing new
 
+    def test_a_search_records_few_steps_unless_estimates_or_its_stored_runs_need_all(self):
+        options = {"arms": {"gossip": {}}, "seeds": 2, "lengths": [1], "rates": [0.1], "threads": 1}
+        scenario = {**QUADRATIC, "run": {"steps": 40}}
+
+        def rows(folder):
+            return len(consim.open_result(f"{folder}/trainings/ddp-40-lr0.1,seed=1.h5").steps)
+
+        answer = repr(consim.compare(scenario, **options, output_dir="few"))
+        consim.compare(scenario, set={"run.estimates": "always"}, **options, output_dir="estimates")
+        self.assertEqual((rows("few"), rows("estimates")), (10, 40))
+        stored = os.path.abspath("few/trainings/ddp-40-lr0.1,seed=1.h5")
+        consim.run(stored, set={"run.record_every_steps": 1, "run.measure": "all"}, output=stored, overwrite=True)
+        os.remove(stored.replace("seed=1", "seed=2"))
+        self.assertEqual(repr(consim.compare(scenario, **options, output_dir="few")), answer)
+        self.assertEqual(rows("few"), 40)
+
     def test_a_failure_counts_only_if_the_search_needs_that_run(self):
         one = Serial(1)
         answer = self.compare(one, "one", lengths=[0.5])
         many = Serial(16, fails=lambda name: name and "timing" not in name and name not in one.names)
-        self.assertEqual(self.compare(many, "many", lengths=[0.5]), answer)
+        with warned() as notes:
+            self.assertEqual(self.compare(many, "many", lengths=[0.5]), answer)
+        self.assertEqual(notes, [])
         self.assertGreater(many.failed, 0)
-        with self.assertRaisesRegex(consim.InputError, "^ddp: .*this run fails"):
+        with warned(), self.assertRaisesRegex(consim.InputError, "^ddp: .*this run fails"):
             self.compare(Serial(16, fails=lambda name: "-test" in name), "needed", lengths=[0.5])

@@ -60,12 +60,27 @@ def prepare(executor: Any) -> None:
         executor.submit(int)
 
 
-def forked(workers: int) -> concurrent.futures.ProcessPoolExecutor:
-    """Returns a pool of forks of this process as it is now. They leave signals to it, and end with it."""
-    pool = concurrent.futures.ProcessPoolExecutor(workers, multiprocessing.get_context("fork"), _begin_fork)
-    with forks.starting():
-        pool.submit(int)
-    return pool
+class Forked(concurrent.futures.ProcessPoolExecutor):
+    """A pool of forks of this process as it is now, which end with it. It defers stop signals until `close`."""
+
+    def __init__(self, workers: int) -> None:
+        super().__init__(workers, multiprocessing.get_context("fork"), _begin_fork)
+        try:
+            with forks.starting():
+                self.submit(int)
+        except OSError:
+            _kill(self)
+            raise
+        self._signals = _engine.CaughtSignals()
+
+    def close(self, kills: bool) -> None:
+        """Waits for the tasks that have started, unless it `kills` them."""
+        try:
+            if kills:  # they ignore the SIGTERM of a broken pool
+                _kill(self)
+            self.shutdown(cancel_futures=True)
+        finally:
+            self._signals.close()
 
 
 def _begin_fork() -> None:
@@ -87,9 +102,13 @@ def cores_per_run(executor: Any, runs: int) -> int:
 def kill_if_blocked(executor: Any, tasks: list[Any]) -> None:
     """After a second Ctrl-C, kills a process pool's workers unless the signal ends their tasks too."""
     if is_process_pool(executor) and concurrent.futures.wait([one for one in tasks if not one.cancel()], 3).not_done:
-        for process in list((executor._processes or {}).values()):
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(process.pid, signal.SIGKILL)
+        _kill(executor)
+
+
+def _kill(pool: Any) -> None:
+    for process in list((pool._processes or {}).values()):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(process.pid, signal.SIGKILL)
 
 
 def initialized_names(executor: Any) -> set[str]:

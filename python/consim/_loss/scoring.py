@@ -328,10 +328,23 @@ def _replaced(outputs: Any, old: Tensor, new: Tensor) -> Any:
 def _hits(answers: _Answers) -> tuple[Tensor, Tensor | None]:
     """The top-1 and top-5 counts."""
     scores, labels, counted = answers
+    if (ranks := _ranks(scores, labels)) is not None:
+        return ((ranks == 0) & counted).sum(), ((ranks < 5) & counted).sum()
     correct = ((scores.argmax(1) == labels) & counted).sum()
     if scores.shape[1] <= 5:
         return correct, None
     return correct, ((scores.topk(5, 1).indices == labels.unsqueeze(1)).any(1) & counted).sum()
+
+
+def _ranks(scores: Tensor, labels: Tensor) -> Tensor | None:
+    """The number of classes that score above each label, if that is faster than `topk` and no class ties with it."""
+    classes = scores.shape[1]
+    if not (scores.device.type == "cpu" and scores.dim() == 2 and 5 < classes <= 256):  # bfloat16 counts up to 256
+        return None
+    signs = (scores - scores.gather(1, _in_range(labels, scores).unsqueeze(1))).sign_()
+    ones = signs.new_ones(classes)
+    balance, unequal = signs @ ones, signs.abs_() @ ones
+    return (balance + unequal) / 2 if (unequal == classes - 1).all() else None
 
 
 def _log_loss(answers: _Answers, inputs: Any, targets: Any, samples: int) -> Tensor | None:

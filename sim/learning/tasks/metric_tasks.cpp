@@ -11,9 +11,6 @@
 namespace consim::sim {
 namespace {
 
-// Columns of one task of fold_waiting. Their mean takes 256 KiB, which stays in the cache.
-constexpr std::int64_t kFoldedColumns = 32 * kPiece;
-
 template <class Work>
 void for_each_piece(ColumnRange columns, const Work& work) {
   for (std::int64_t begin = columns.begin; begin < columns.end; begin += kPiece)

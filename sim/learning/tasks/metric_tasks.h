@@ -16,6 +16,9 @@
 
 namespace consim::sim {
 
+/// Columns of one task of fold_waiting. Their mean takes 256 KiB, which stays in the cache.
+inline constexpr std::int64_t kFoldedColumns = 32 * kPiece;
+
 /// Receives a part of a mean over nodes, which starts at column `begin`.
 using UseMean = std::function<void(std::int64_t begin, std::span<const double> mean)>;
 
