@@ -36,7 +36,7 @@ struct Known {
 /// What the worlds ask for beyond that, with the weights of their votes.
 struct Votes {
   std::map<TrialRun, double> trainings;
-  std::map<Length, double> timings;
+  std::map<std::tuple<const Method*, std::int64_t, bool>, double> timings;  ///< as timing_runs()
 };
 
 /// Thrown when a world needs a time that can't be guessed.
@@ -69,7 +69,7 @@ class World final : public Trials {
 
   double least_seconds(const Method& method, std::int64_t steps) override {
     if (known_.seconds.contains({&method, steps})) return known_.seconds.at({&method, steps});
-    votes_.timings[{&method, steps}] += weight_;
+    votes_.timings[{&method, steps, false}] += weight_;
     const auto given = known_.seconds.find({&method, length().steps});
     const double seconds = given == known_.seconds.end() ? INFINITY : given->second;
     return seconds * static_cast<double>(steps) / static_cast<double>(length().steps);
@@ -98,6 +98,7 @@ class World final : public Trials {
     if (known_.measured.contains({&method, steps, rate}))
       return known_.measured.at({&method, steps, rate});
     vote(trial_runs(method, TrialKind::kTest, steps, {rate}, design_.fresh_seeds()));
+    votes_.timings[{&method, steps, true}] += weight_ / 2;  // these take more cores
     Measured guessed{steps, rate, known_.reference, {least_seconds(method, steps)}};
     guessed.values.resize(design_.fresh_seeds().size(), 1);
     return guessed;
@@ -174,6 +175,7 @@ class Lookahead final : public Trials {
   Measured measure(const Method& method, std::int64_t steps, double rate) override {
     const std::vector<TrialRun> ahead =
         run_ahead(trial_runs(method, TrialKind::kTest, steps, {rate}, design_.fresh_seeds()));
+    run_ahead(real_.timing_runs(method, steps, /*is_measured=*/true));
     const Measured measured = real_.measure(method, steps, rate);
     if (known_.reference.empty()) known_.reference = measured.values;
     learn(ahead);
@@ -202,9 +204,11 @@ class Lookahead final : public Trials {
     if (!is_timing)
       votes = std::move(all.trainings);
     else
-      for (const auto& [length, weight] : all.timings)
-        for (const TrialRun& run : real_.timing_runs(*length.first, length.second))
-          votes[run] = weight;
+      for (const auto& [request, weight] : all.timings) {
+        const auto& [method, steps, is_measured] = request;
+        for (const TrialRun& run : real_.timing_runs(*method, steps, is_measured))
+          votes[run] += weight;
+      }
     auto runs = votes | std::views::keys | std::ranges::to<std::vector>();
     std::ranges::stable_sort(runs, std::greater(), [&](const auto& run) { return votes.at(run); });
     return runs;

@@ -327,11 +327,12 @@ double ComparisonTrials::value_of(const ResultFile& file) {
   return quantity_of(file, criterion_.metric).value_or(results::kNone);
 }
 
-std::vector<TrialRun> ComparisonTrials::timing_runs(const Method& method,
-                                                    std::int64_t steps) const {
-  if (method.coupling == Coupling::kBoth) return {};
+std::vector<TrialRun> ComparisonTrials::timing_runs(const Method& method, std::int64_t steps,
+                                                    bool is_measured) const {
+  if (is_measured ? method.coupling != Coupling::kNone : method.coupling == Coupling::kBoth)
+    return {};
   std::vector<std::uint64_t> seeds = design_.fresh_seeds();
-  if (!has_random_times(method)) seeds.resize(1);
+  if (!is_measured && !has_random_times(method)) seeds.resize(1);
   return timed_with(method, steps, seeds);
 }
 
@@ -398,7 +399,7 @@ Measured ComparisonTrials::measure(const Method& method, std::int64_t steps, dou
   const std::vector<fs::path> trained =
       run(trial_runs(method, TrialKind::kTest, steps, {rate}, seeds));
   const std::vector<fs::path> timed =
-      method.coupling != Coupling::kNone ? trained : run(timed_with(method, steps, seeds));
+      method.coupling != Coupling::kNone ? trained : run(timing_runs(method, steps, true));
   const double share = 1 / static_cast<double>(seeds.size());
   Measured measured{steps, rate};
   for (std::size_t s = 0; s < seeds.size(); ++s) {

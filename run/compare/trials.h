@@ -131,8 +131,9 @@ class ComparisonTrials final : public Trials {
   /// Returns the scenario that repeats the first of these runs on the real cluster.
   scenarios::Scenario scenario_of(const Method& method, const Measured& measured) const;
 
-  /// Returns the timing-only runs that least_seconds() needs.
-  std::vector<TrialRun> timing_runs(const Method& method, std::int64_t steps) const;
+  /// Returns the timing-only runs that measure() needs, or else those of least_seconds().
+  std::vector<TrialRun> timing_runs(const Method& method, std::int64_t steps,
+                                    bool is_measured = false) const;
   std::filesystem::path path_of(const TrialRun& run) const;
   /// Executes runs of one folder as a sweep, without counting them in effort(). A request for one
   /// of them then finds its result.

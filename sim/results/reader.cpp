@@ -315,6 +315,11 @@ void add_values(const std::vector<ValueRow>& values, std::vector<Row>& rows) {
       row.values.push_back({one.name, one.value});
 }
 
+bool has_rows(Hdf5Id file, const std::string& column) {
+  return exists(file, column) &&
+         DatasetReader(file, column).shape() != std::vector<std::uint64_t>{0};
+}
+
 void read_tables(Inspection& inspection, ResultFile& result, const Groups* groups) {
   read_fixed(inspection, result, groups);
   const auto read_rows = [&]<class Row>(std::vector<Row>& rows) {
@@ -413,8 +418,8 @@ ResultFile read_groups(const std::filesystem::path& path, Groups groups) {
   groups.insert({"metrics", "step_values", "evaluation_values"});
   const auto read_parts = [&](Inspection& inspection, ResultFile& result) {
     for (const auto& [values, table] :
-         {std::pair("step_values", "steps"), {"evaluation_values", "evaluations"}})
-      if (exists(inspection.file(), values) && groups.insert(table).second)
+         {std::pair("step_values/step", "steps"), {"evaluation_values/step", "evaluations"}})
+      if (has_rows(inspection.file(), values) && groups.insert(table).second)
         require_own_objects(inspection.file(), path, &groups);
     read_tables(inspection, result, &groups);
   };
