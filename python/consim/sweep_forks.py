@@ -105,7 +105,7 @@ def _can_fork(work: runs.Work, run: Run) -> bool:
 
 
 def _resident_bytes() -> int:
-    with open("/proc/self/statm") as pages:
+    with open("/proc/self/statm", "rb") as pages:
         return int(pages.read().split()[1]) * resource.getpagesize()
 
 

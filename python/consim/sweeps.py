@@ -166,9 +166,9 @@ def sweep(
         set: Keys to override in all runs.
         output_dir: The folder for the results.
         executor: Runs the points, through its `submit` method: an executor of `concurrent.futures`, submitit or a
-            similar library (docs/executors.md). By default, runs on the CPU share this machine's cores, in forks of this
-            process. They run in this process, one after another, if your code may have side effects, or if you pass
-            `threads` or `processes`.
+            similar library (docs/executors.md). By default, runs on the CPU share this machine's cores, in forks of
+            this process. They run in this process, one after another, if your code may have side effects, or if you
+            pass `threads` or `processes`.
         resume: Reuse and resume the folder's runs of custom code, unless a comparison shows that the code or the data
             have changed. That comparison repeats a few steps of each arm.
         retry_failed: Also repeat runs that failed or diverged.

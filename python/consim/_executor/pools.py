@@ -86,8 +86,8 @@ class Forked(concurrent.futures.ProcessPoolExecutor):
 def _begin_fork() -> None:
     forks.follow_parent()
     gc.freeze()  # a collection would copy the parent's pages, and flush its files
-    with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "w") as score:
-        score.write("1000")  # if memory runs out, the system ends this process rather than its parent
+    with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "wb") as score:
+        score.write(b"1000")  # if memory runs out, the system ends this process rather than its parent
     if torch := sys.modules.get("torch"):
         torch.set_num_threads(1)  # a fork would wait forever for its parent's OpenMP threads
 
