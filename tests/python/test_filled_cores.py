@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import io
+import math
 import os
 import pathlib
 import signal
@@ -24,6 +25,7 @@ import consim
 from consim import _engine, sweep_execution, sweep_forks
 from consim._executor import pools
 from consim._gradients import processes
+from consim._task import parallelism, training
 
 TASK = {"model": model, "loss": F.cross_entropy, "train": (X[:400], Y[:400]), "test": (X[400:], Y[400:])}
 SEEDS = {"seed": [1, 2, 3, 4]}
@@ -38,7 +40,7 @@ class Forks(InFolder):
         super().setUp()
         processes.start_autograd()
         if not processes.can_train_in_forks():
-            self.skipTest("this PyTorch can't train in forks")
+            self.skipTest("this PyTorch can't train in forked processes")
         stack = contextlib.ExitStack()
         self.addCleanup(stack.close)
         stack.enter_context(mock.patch.object(sweep_forks, "SECONDS", 0))
@@ -154,11 +156,24 @@ class Forks(InFolder):
         self.assertEqual(done.failures, {"case=3": "KeyError: 'an error of mine'"})
 
 
-@unittest.skipIf(_engine.usable_cores() < 2, "needs two cores")
+class Workers(unittest.TestCase):
+    def test_brief_steps_get_one_worker_unless_the_caller_asks_for_more(self):
+        found, start = [], training.Training._start_workers
+        for seconds, threads, workers in ((math.inf, None, 1), (math.inf, 2, 2), (0, None, 3)):
+            with (
+                mock.patch.object(parallelism, "_BRIEF_SECONDS", seconds),
+                mock.patch.object(_engine, "usable_cores", lambda: 3),
+                mock.patch.object(training.Training, "_start_workers", autospec=True, side_effect=start) as started,
+            ):
+                found.append(consim.run(SCENARIO, **TASK, threads=threads).attributes["trajectory_hash"])
+            self.assertEqual(started.call_args.args[1], workers)
+        self.assertEqual(len(set(found)), 1)
+
+
 class Signals(InFolder):
     SCRIPT = textwrap.dedent("""
         import sys, consim.sweep_forks
-        consim.sweep_forks.SECONDS = 0
+        consim.sweep_forks.SECONDS, consim._engine.usable_cores = 0, lambda: 2
         arms = {"short": {"run.steps": 10}, "a": {"seed": 1}, "b": {"seed": 2}}
         consim.sweep("quadratic-ring", set={"run.steps": 10**8, "run.record_every_steps": 10**4}, arms=arms,
                      output_dir=sys.argv[1])
