@@ -119,6 +119,7 @@ class Execution:
         self.failures: dict[str, str] = {}
         self.idle: list[list[str]] = []  # Outcome.idle of each run
         self.parcel: parcel.Parcel | None = None
+        self.inherited: parcel.Inherited | None = None  # takes its place for `pool`
         self.usages: list[pools.Usage] = []
         self.has_outcomes = False  # whether a task has returned
 
@@ -220,7 +221,8 @@ class Execution:
         if self.pool is not None:
             self.repeats[i] = lambda: self._execute_here(i, run, begin_from)
         try:
-            self.running[i] = self.executor.submit(_make, run, begin_from, self.parcel, str(self.marker.path))
+            work = self.inherited or self.parcel
+            self.running[i] = self.executor.submit(_make, run, begin_from, work, str(self.marker.path))
         except Exception as error:
             if i in self.repeats:
                 return self._repeat(i)
@@ -241,7 +243,7 @@ class Execution:
         planned = [run for run in self.all if run["will_run"]]
         works = {run["arm"]: (with_code(self.work, self.arm_code.get(run["arm"])), run) for run in planned}
         if (jobs := self.forks.jobs(planned, self.planned.left(), list(works.values()))) > 1:
-            self.parcel = parcel.Inherited({**vars(self.work), "arms": self.arm_code}, None, str(self.marker.path))
+            self.inherited = parcel.Inherited({**vars(self.work), "arms": self.arm_code})
             self.marker.create()
             try:
                 self.executor = self.pool = pools.Forked(jobs)
@@ -256,9 +258,10 @@ class Execution:
         return self.repeats.pop(i)()
 
     def _close_pool(self, kills: bool) -> None:
-        if (pool := self.pool) is not None:
-            self.executor = self.pool = None
-            pool.close(kills)
+        with contextlib.closing(self.inherited) if self.inherited else contextlib.nullcontext():
+            if (pool := self.pool) is not None:
+                self.executor = self.pool = None
+                pool.close(kills)
 
     def _end(self, i: int, result: Callable[[], Outcome]) -> list[Note]:
         name = self.all[i]["name"]
@@ -385,7 +388,7 @@ def _version_of(output: str) -> tuple[int, int] | None:
     return None
 
 
-def _make(run: dict[str, Any], begin_from: list[str], work: parcel.Parcel, marker: str) -> Outcome:
+def _make(run: dict[str, Any], begin_from: list[str], work: parcel.Parcel | parcel.Inherited, marker: str) -> Outcome:
     """Executes one run as a task of an executor, possibly on another machine."""
     if _engine.signal_is_pending() or not pathlib.Path(marker).exists():
         return Outcome(reason=_NOT_STARTED)
@@ -416,6 +419,7 @@ def _with_modes(modes: dict[str, Any], run: dict[str, Any], execute: Callable[[]
 
     if not pools.is_fork() or not run["has_threaded_kernels"]:
         return call()
+    modes = modes or settings.of_thread()
     with concurrent.futures.ThreadPoolExecutor(1) as thread:
         return thread.submit(call).result()
 

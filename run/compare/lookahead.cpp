@@ -220,7 +220,7 @@ class Lookahead final : public Trials {
     std::erase_if(needed, is_stored);
     if (needed.empty() || has_failed_) return {};
     const std::ptrdiff_t spare = real_.runs_at_once(jobs_()) - std::ssize(needed);
-    if (spare <= 0) return {};
+    if (spare < 2) return {};  // a single guess rarely saves a sweep
     const bool is_timing = needed.front().kind == TrialKind::kTiming;
     if (!is_timing) least_seconds(design_.methods.front(), length().steps);  // the worlds scale it
     const std::set<TrialRun> asked(needed.begin(), needed.end());

@@ -78,7 +78,8 @@ class Damage(program.ProgramTest):
         shutil.copy(output, bare)
         with program.h5py.File(bare, "r+") as file:
             del file["steps"], file["evaluations/epoch"]
-        for words in (["info", bare], ["table", bare], ["run", self.folder / "scenario.toml", "-o", bare, "--resume"]):
+        table = ["table", bare, "--value", "test_loss", "--value", "steps/epoch"]
+        for words in (["info", bare], table, ["run", self.folder / "scenario.toml", "-o", bare, "--resume"]):
             says = self.refused(*words, says=["the column /evaluations/epoch is missing\n",
                                               "the group /steps is missing; the file isn't damaged: "])
             self.assertEqual(says.count("damaged"), 1)

@@ -160,7 +160,7 @@ class StoredResults(unittest.TestCase):
                 del file["steps/epoch"]
                 replace(file["steps"])
             self.assertRaisesRegex(consim.InputError, "steps/epoch", result.table, "steps")
-            self.assertRaisesRegex(consim.InputError, "steps/epoch", consim.table, result.path)
+            self.assertRaisesRegex(consim.InputError, "steps/epoch", consim.table, result.path, "steps/train_loss")
 
     def test_a_result_stores_the_warnings_of_the_engine_the_learner_and_the_package(self):
         data = torch.eye(8).repeat(4, 1), torch.arange(32) % 2

@@ -25,6 +25,7 @@ SUFFIX = ".arrays"
 _OF_PYTORCH = "a global hook of PyTorch"  # the name of its settings among the arguments
 
 _open: dict[tuple[int, str], Parcel] = {}  # by process and path
+_inherited: dict[int, Inherited] = {}  # by `id`, which a fork keeps
 
 
 class Parcel:
@@ -96,20 +97,27 @@ class Parcel:
             ) from error
 
 
-class Inherited(Parcel):
-    """A parcel for a pool whose workers are forked after its creation, and so have the arguments already."""
+class Inherited:
+    """Stands for a `Parcel` on a pool that is forked after its creation, and so has the arguments and the modes."""
+
+    def __init__(self, arguments: Mapping[str, Any]) -> None:
+        self._arguments = dict(arguments)
+        _inherited[id(self)] = self
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return _of_parent, (os.getpid(), self._path)
+        return _of_parent, (id(self),)
+
+    def close(self) -> None:
+        _inherited.pop(id(self), None)
 
     @contextlib.contextmanager
     def opened(self, report: Report) -> Iterator[tuple[dict[str, Any], dict[str, Any]]]:
         with relayed_warnings.recording(report.warnings):
-            yield self._arguments, self._modes
+            yield self._arguments, {}
 
 
-def _of_parent(process: int, path: str) -> Parcel:
-    return _open[process, path]
+def _of_parent(key: int) -> Inherited:
+    return _inherited[key]
 
 
 def remove_abandoned(folder: pathlib.Path) -> None:

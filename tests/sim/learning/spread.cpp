@@ -221,7 +221,7 @@ BOOST_AUTO_TEST_CASE(rows_that_wait_for_a_mean_are_bounded) {
       run(node);
       swarm.drain();
     }
-    BOOST_TEST(swarm.pool_rows() <= 9u + 6u);
+    BOOST_TEST(swarm.pool_rows() <= 9u + 6u + 12u);  // two steps' parameters and gradients wait
     for (std::uint32_t step = 0; step < 20; ++step) {
       const double whole = swarm.measure(step).consensus_distance;
       BOOST_TEST(std::isnan(swarm.spread().distance.at(0)) == (step >= 2));
