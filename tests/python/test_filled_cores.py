@@ -26,6 +26,7 @@ from consim import _engine, sweep_execution, sweep_forks
 from consim._executor import pools
 from consim._gradients import processes
 from consim._task import parallelism, training
+from consim._torch import compat
 
 TASK = {"model": model, "loss": F.cross_entropy, "train": (X[:400], Y[:400]), "test": (X[400:], Y[400:])}
 SEEDS = {"seed": [1, 2, 3, 4]}
@@ -98,7 +99,15 @@ class Forks(InFolder):
             def __init__(self):
                 seen.append(1)
 
+        class Counted(torch.nn.Linear):
+            made = 0
+
+            def __init__(self):
+                super().__init__(6, 2)
+                type(self).made += 1
+
         cases = {
+            "class": {"model": Counted},
             "loss": {"loss": loss},
             "factory": {"model": factory},
             "optimizer": {"optimizer": optimizer},
@@ -114,6 +123,15 @@ class Forks(InFolder):
             with self.subTest(name), contextlib.redirect_stdout(io.StringIO()):
                 self.assertFalse(consim.sweep(SCENARIO, axes=SEEDS, **TASK | changes, output_dir=name).failures)
                 self.forked.assert_not_called()
+
+    @unittest.skipUnless(compat.VERSION >= (2, 6), "needs a current PyTorch")
+    def test_a_hook_for_all_optimizers_sees_every_step(self):
+        calls = []
+        register = sys.modules["torch.optim.optimizer"].register_optimizer_step_post_hook
+        self.addCleanup(register(lambda *_: calls.append(1)).remove)
+        task = {**TASK, "optimizer": lambda model: torch.optim.SGD(model.parameters(), 0.1)}
+        consim.sweep(SCENARIO, axes=SEEDS, **task, output_dir="out")
+        self.assertGreaterEqual(len(calls), 4 * 4 * 16)  # seeds, nodes and steps
 
     def test_runs_that_may_not_fit_together_stay_in_the_calling_process(self):
         with mock.patch.object(_engine, "usable_memory", lambda: 2 * sweep_forks._resident_bytes() + (600 << 20)):

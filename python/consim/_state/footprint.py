@@ -296,6 +296,8 @@ class Footprint:
                 if (receiver := program[place - 1]).opname not in ("SWAP", "ROT_TWO"):  # which `+=` needs to exist
                     is_self = receiver.argrepr.rpartition(" ")[2] == "self"
                     self._receivers.add(function.__qualname__.rpartition(".")[0] if is_self else "")
+            elif one.opname in _ATTRIBUTE_STORES and not {"type", "__class__"}.isdisjoint(code.co_names):
+                self._stores.add(one.argval)  # a constructor may count the instances in its class
             elif one.opname == "IMPORT_NAME" and not self._uses_pure(one.argval):
                 self.foreign.append(f"the module {one.argval}")
             elif kind == "GLOBAL" or (kind == "DEREF" and one.argval in cells and one.argval != "__class__"):

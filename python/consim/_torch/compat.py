@@ -156,8 +156,10 @@ def is_compiled(module: nn.Module) -> bool:
 
 
 def global_hooks() -> tuple[Any, ...]:
-    """Returns the hooks that apply to all modules."""
-    return tuple(hook for name in _GLOBAL_HOOKS for hook in vars(nn.modules.module).get(name, {}).values())
+    """Returns the hooks that apply to all modules, or to all optimizers."""
+    variables = vars(nn.modules.module) | vars(sys.modules["torch.optim.optimizer"])
+    names = *_GLOBAL_HOOKS, "_global_optimizer_pre_hooks", "_global_optimizer_post_hooks"
+    return tuple(hook for name in names for hook in variables.get(name, {}).values())
 
 
 def is_unmodified(module: nn.Module) -> bool:
