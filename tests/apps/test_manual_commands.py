@@ -80,7 +80,6 @@ NOT_RUN = {
         "conda activate *",
         "pip install sentencepiece",
         "pip install --no-deps",
-        "python3 -m venv build/pytorch && *",
     ),
     "compiles for many minutes": ("./dev quickstart", "./dev gpu", "./dev package", "./dev fuzz", "pip install ."),
     "needs what ./dev gpu or ./dev package builds": (
@@ -89,7 +88,7 @@ NOT_RUN = {
         "consim-*/bin/consim run quickstart",
         "man consim",
     ),
-    "measures speed, for minutes and on an idle machine": ("./dev bench", "build/pytorch/bin/python bench/*"),
+    "measures speed, for minutes and on an idle machine": ("./dev bench",),
     "is a benchmark that needs a current PyTorch": (
         "python3 bench/large_models.py *",
         "python3 bench/collectives.py",
