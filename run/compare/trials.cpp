@@ -303,7 +303,7 @@ std::vector<fs::path> ComparisonTrials::run(const std::vector<TrialRun>& runs) {
 
 int ComparisonTrials::runs_at_once(int jobs) const {
   const double room = static_cast<double>(base::usable_memory()) / 2 / run_bytes_;
-  return static_cast<int>(std::min<double>(jobs / cores_per_run_, room));
+  return std::min(jobs / cores_per_run_, static_cast<int>(room));
 }
 
 std::pair<std::size_t, double> ComparisonTrials::effort() const {
