@@ -22,19 +22,21 @@ foreach(file IN LISTS files)
   endif()
 endforeach()
 
-# The preset `first-tier` replaces the tests with the label `package` by three shards, each of which imports PyTorch once.
+# The preset `first-tier` replaces the tests with the label `package` by shards, each of which imports PyTorch once.
+# There are so many that a shard stays within half of its timeout on a slow CPU.
+set(shards 8)
 set(shard 0)
 foreach(file IN LISTS files)
   string(REGEX REPLACE "^test_(.*)\\.py$" "python_\\1" name "${file}")
   if(NOT name IN_LIST consim_second_tier)
     consim_second_tier_cases(${name} cases)
     string(JOIN " --second-tier=" arguments ${file} ${cases})
-    math(EXPR shard "${shard} % 3 + 1")
+    math(EXPR shard "${shard} % ${shards} + 1")
     list(APPEND shard_${shard} "${arguments}")
   endif()
 endforeach()
 get_test_property(python_runs ENVIRONMENT environment)
-foreach(shard 1 2 3)
+foreach(shard RANGE 1 ${shards})
   add_test(NAME python_shard_${shard} CONFIGURATIONS shards
     COMMAND "${consim_test_python}" -B "${CMAKE_CURRENT_SOURCE_DIR}/shared_imports.py" ${shard_${shard}})
   # The high cost starts them first.
