@@ -251,7 +251,7 @@ class Execution:
                 self.forks.have_died = True
 
     def _repeat(self, i: int) -> list[Note]:
-        """Goes on in this process after a fork has died, which usually means that the memory has run out."""
+        """Continues in this process after a fork has died, which usually means that the memory has run out."""
         if self.forks is not None:
             self.forks.have_died = True
         self._close_pool(kills=True)

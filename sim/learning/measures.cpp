@@ -17,7 +17,8 @@ namespace consim::sim {
 namespace {
 
 // The most bytes of one stage's rows that may wait only because one pass over them is faster.
-constexpr std::size_t kWaitingBytes = std::size_t{32} << 20;
+// More would leave the cache before that pass.
+constexpr std::size_t kWaitingBytes = std::size_t{8} << 20;
 
 // Splits the columns into enough parts to keep threads busy, or fewer if the partial matrices would
 // be large. The split depends only on n and d.

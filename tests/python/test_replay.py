@@ -337,9 +337,16 @@ def test_each_idiom_keeps_its_bits_for_200_steps(name):
     is_replayed(lambda: task_of(idioms.build(name)), set={"run.steps": 200, "workload.batch_size": 4})
 
 
+def test_a_slow_step_is_recorded_only_in_a_long_run():
+    task = {"model": lambda: nn.Sequential(nn.Flatten(), nn.Linear(X[0].numel(), 8), nn.GELU()), "loss": F.cross_entropy}
+    with mock.patch.object(replaying_worker, "SLOW_SECONDS", 0):
+        short, long = (simulate(**task, set={"run.steps": steps})[1] for steps in (120, 400))
+    assert short >= 1 > 2 * long
+
+
 @pytest.mark.parametrize("name", zoo.ZOO)
 def test_each_model_of_the_zoo_keeps_its_bits(name):
-    with mock.patch.object(replaying_worker, "EAGER_STEPS", 1):
+    with mock.patch.multiple(replaying_worker, EAGER_STEPS=1, SLOW_SECONDS=1e9):
         keys = {"run.steps": 6, "workload.batch_size": 4, "optimizer.learning_rate": 1e-3}
         is_replayed(lambda: task_of(zoo.ZOO[name]()), set=keys)
 

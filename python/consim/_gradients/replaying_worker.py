@@ -13,6 +13,8 @@ Any other step runs eagerly. As a last check, the first replays and then ever fe
 from __future__ import annotations
 
 import contextlib
+import math
+import time
 from typing import Any
 
 import numpy
@@ -35,6 +37,8 @@ from consim._torch.nested import cloned, each, form_of, tensors_in
 
 MAX_BYTES = 64 << 20  # for each worker; a larger step spends its time within operators
 EAGER_STEPS = 32  # a recording costs about as much as this many replays save
+SLOW_SECONDS = 0.03  # a replay saves at most a tenth of a longer step
+_SLOW_FACTOR = 12  # so those wait until a recording and its checks, about 18 steps, add under 5 % to the run
 _FIRST_CHECKS = 4  # replays that are compared before any is used
 _FREE_MISSES = 8  # besides one for every four replays
 _DIFFERS = (
@@ -55,16 +59,21 @@ class ReplayingWorker(Worker):
         self._batch_size, self.obstacle = batch_size, ""
         self._step: _RecordedStep | None = None
         self._steps = self._replays = self._misses = 0
+        self._fastest = math.inf  # seconds of an eager step
 
     def gradient(
         self, arrays: Any, seed: int, samples: numpy.ndarray, place: Place, wanted: int
     ) -> tuple[float, list[int], numpy.ndarray | None, dict[str, float]]:
         self._steps += 1
         rows = Rows.of_step(arrays, place)
-        is_due = self._steps > EAGER_STEPS and not self.obstacle and wanted == len(samples) == self._batch_size
+        eager_steps = EAGER_STEPS * (_SLOW_FACTOR if self._fastest > SLOW_SECONDS else 1)
+        is_due = self._steps > eager_steps and not self.obstacle and wanted == len(samples) == self._batch_size
         replayed = self._try_replay(rows, seed, samples, place) if is_due and self.has_only_rows(rows, seed) else None
         if replayed is None:
-            return super().gradient(arrays, seed, samples, place, wanted)
+            start = time.perf_counter()
+            outcome = super().gradient(arrays, seed, samples, place, wanted)
+            self._fastest = min(self._fastest, time.perf_counter() - start)
+            return outcome
         self._replays += 1
         if self._replays > _FIRST_CHECKS and self._replays.bit_count() > 1:
             rows.state[:] = replayed.state
