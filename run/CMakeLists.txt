@@ -52,7 +52,8 @@ consim_add_module(experiments
     results/compared_runs.h results/continued_runs.h results/run_figure.h results/run_table.h results/time_to_target.h
     results/exports.h results/grouping.h results/key_columns.h results/labels.h results/run_diff.h study/html_report.h
     answers/answer_files.h answers/criterion.h
-    compare/comparison.h compare/design.h compare/lookahead.h compare/search.h compare/trials.h
+    compare/built_in.h compare/comparison.h compare/design.h compare/lookahead.h compare/method.h compare/report.h
+    compare/search.h compare/stored_trials.h compare/trials.h compare/tuner.h
     study/answer.h study/choice.h study/clock.h study/design.h study/presentation.h study/study.h
   SOURCES
     timing/calibration.cpp timing/measured_steps.cpp timing/nccl_tests.cpp timing/step_profile.cpp
@@ -63,7 +64,8 @@ consim_add_module(experiments
     results/run_figure.cpp results/run_table.cpp
     results/exports.cpp results/grouping.cpp results/key_columns.cpp results/labels.cpp results/run_diff.cpp
     answers/answer_files.cpp answers/criterion.cpp study/html_report.cpp
-    compare/comparison.cpp compare/design.cpp compare/lookahead.cpp compare/search.cpp compare/trials.cpp
+    compare/built_in.cpp compare/comparison.cpp compare/design.cpp compare/lookahead.cpp compare/method.cpp
+    compare/report.cpp compare/search.cpp compare/stored_trials.cpp compare/summary.cpp compare/tuner.cpp
     study/answer.cpp study/choice.cpp study/clock.cpp study/design.cpp study/presentation.cpp study/sentences.cpp
     study/study.cpp
   PUBLIC consim::analysis consim::run consim::scenarios

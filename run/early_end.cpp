@@ -70,6 +70,7 @@ record::EarlyEnd EarlyEnds::foresee() const {
 }
 
 std::int64_t EarlyEnds::earliest_end(std::int64_t done, bool is_measured) const {
+  if (is_measured && done == stop_when_.steps) return done;
   if (engine_.is_asynchronous())
     return is_measured ? done : done + (parts_.plan.measures_all_steps ? 1 : 2);
   if (is_measured && parts_.rounds->at(done - 1).end == done &&

@@ -5,6 +5,7 @@
 //   a budget of time or traffic                 the first one that reaches it, as a timing-only
 //                                               run finds beforehand
 //   an evaluation at the end of a round         that step
+//   stop_when.steps                             that step, which doesn't end its round
 //   any other evaluation, or a budget if the    the first one that no node has begun
 //   timing depends on the training
 //

@@ -11,6 +11,8 @@
 namespace consim::apps {
 namespace {
 
+constexpr double kLongRunSeconds = 10;  // below a headline, a shorter run's bar would only flicker
+
 std::string distance_text(const RunProgress& progress) {
   if (!std::isfinite(progress.distance)) return "";
   return fmt::format("  distance {:.3g}", progress.distance);
@@ -43,6 +45,17 @@ std::string total_line(const Overview& overview) {
 
 }  // namespace
 
+void Headline::set(double fraction, std::string state) {
+  fraction_ = fraction;
+  state_ = std::move(state);
+}
+
+std::string Headline::text() const {
+  const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - begin_;
+  return fmt::format("{} {:3.0f} %  {}  {}", progress_bar(fraction_), 100 * fraction_,
+                     clock_text(elapsed.count()), state_);
+}
+
 Board::Board() : live_(isatty(STDERR_FILENO) == 1) {}
 
 void Board::ended(const run::PlannedRun& run, double seconds, const RunProgress& progress) {
@@ -54,16 +67,20 @@ void Board::ended(const run::PlannedRun& run, double seconds, const RunProgress&
   print_note(line);
 }
 
-void Board::draw(const Overview& overview) {
+void Board::draw(const Overview& overview, Headline* headline) {
+  const std::string total =
+      headline && !overview.stopping ? headline->text() : total_line(overview);
   if (!live_) {
-    if (own_rank().number == 0 && log_.is_due(overview.fraction)) print_note(total_line(overview));
+    if (own_rank().number == 0 && (headline ? headline->is_due() : log_.is_due(overview.fraction)))
+      print_note(total);
     return;
   }
   const auto [columns, rows] = room();
   std::vector<std::string> lines;
   for (const ActiveRun& point : overview.running)
-    if (lines.size() + 1 < rows) lines.push_back(running_line(point, columns));
-  lines.push_back(fitted({{total_line(overview)}}, columns));
+    if (lines.size() + 1 < rows && (!headline || point.seconds > kLongRunSeconds))
+      lines.push_back(running_line(point, columns));
+  lines.push_back(fitted({{total}}, columns));
   text_.draw(lines);
 }
 

@@ -8,6 +8,7 @@
 // Without a terminal, as in a log, only the last line is printed, periodically (LogPace).
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <vector>
@@ -34,6 +35,23 @@ struct Overview {
   bool stopping = false;
 };
 
+/// The progress of a job that consists of many batches, such as a comparison.
+///
+///   [=========>          ]  45 %  2:03  tuning diloco; best so far: local, 23.1 s
+class Headline {
+ public:
+  void set(double fraction, std::string state);
+  std::string text() const;
+  /// Returns whether a log should get the line now.
+  bool is_due() { return log_.is_due(fraction_); }
+
+ private:
+  std::chrono::steady_clock::time_point begin_ = std::chrono::steady_clock::now();
+  double fraction_ = 0;
+  std::string state_ = "timing the baseline";
+  LogPace log_;
+};
+
 class Board {
  public:
   Board();
@@ -43,8 +61,9 @@ class Board {
   void ended(const run::PlannedRun& run, double seconds, const RunProgress& progress);
   /// Removes the live part, so that other lines can be printed.
   void clear() { text_.clear(); }
-  /// Redraws as much of the live part as fits. In a log, prints a line if one is due.
-  void draw(const Overview& overview);
+  /// Redraws as much of the live part as fits. In a log, prints a line if one is due. A
+  /// headline takes the place of the last line.
+  void draw(const Overview& overview, Headline* headline = nullptr);
 
  private:
   bool live_;

@@ -256,7 +256,9 @@ class Processes {
     schedule_.end(one.run, ending_of_child(status, *one.child, signal_ != 0));
     const bool is_shared = run.begins_at && runs_[run.begins_at->run].belongs_to != run.belongs_to;
     if (is_shared) times.saved_seconds = one.child->progress().branched_seconds;
-    if (!options_.is_quiet || run.state.status != run::RunStatus::kComplete)
+    const bool is_expected = run.state.status == run::RunStatus::kComplete ||
+                             (options_.headline && run.state.status == run::RunStatus::kDiverged);
+    if (!is_expected || !(options_.is_quiet || options_.headline))
       board_.ended(run, times.wall_seconds, one.child->progress());
     show_notes(run);
   }
@@ -300,7 +302,7 @@ class Processes {
     Overview shown = overview();
     shown.seconds_left = speed_.seconds_for(all.left);
     if (all.done > 0) shown.fraction = all.done / all.total();
-    board_.draw(shown);
+    board_.draw(shown, options_.headline);
   }
 
   std::vector<PlannedRun>& runs_;

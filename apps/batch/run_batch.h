@@ -20,6 +20,8 @@
 
 namespace consim::apps {
 
+class Headline;
+
 struct BatchOptions {
   int jobs = 1;
   int cores = 1;
@@ -29,6 +31,8 @@ struct BatchOptions {
   /// Receives the name of a run, and each note that its result has stored.
   std::function<void(const std::string&, const base::Note&)> note = [](auto&, auto&) {};
   bool is_quiet = false;  ///< complete runs get no line
+  /// The progress of a larger job, which replaces the batch's own. Only failures then get a line.
+  Headline* headline = nullptr;
 };
 
 struct BatchReport {

@@ -34,6 +34,7 @@ int execute_stage(const Stage& stage, const JobOptions& work, NotePrinter& notes
     if (!stage.is_quiet && !stage.is_noise(note)) notes.of_run(run, note);
   };
   how.is_quiet = stage.is_quiet;
+  how.headline = stage.headline;
   const BatchReport report = run_jobs(plan.batch, work, folder, std::move(how));
   notes.end_batch();
   for (const std::string& note : final_notes(plan)) show_note(stage, note, notes);

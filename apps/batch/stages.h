@@ -17,6 +17,7 @@ struct Stage {
   std::function<bool(const base::Note& note)> is_noise;
   bool is_quiet = false;                      ///< neither complete runs nor their notes get a line
   std::function<void()> before_runs = [] {};  ///< is called once the sweep fits its folder
+  Headline* headline = nullptr;               ///< as in BatchOptions
 };
 
 run::TunedBatch plan_stage(const Stage& stage, const JobOptions& work, NotePrinter& notes);

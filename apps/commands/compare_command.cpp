@@ -5,6 +5,7 @@
 
 #include "analysis/aligned_text.h"
 #include "analysis/svg.h"
+#include "apps/batch/board.h"
 #include "apps/batch/stages.h"
 #include "apps/command.h"
 #include "apps/own_share.h"
@@ -40,7 +41,7 @@ int print_comparison_cost(const run::ComparisonDesign& design, const CompareOpti
   std::atomic<bool> stop = false;
   const int cores = base::usable_cores();
   const run::Forecast each =
-      run::forecast(design.methods.front().scenario, cores, options.work.device, stop);
+      run::forecast(design.methods.front().scenario(), cores, options.work.device, stop);
   const run::SearchEffort effort = run::usual_effort(design);
   if (options.json) {
     print_json({{"methods", effort.methods},
@@ -58,7 +59,7 @@ int print_comparison_cost(const run::ComparisonDesign& design, const CompareOpti
   print_line(fmt::format("The baseline alone needs at least {:.0f} such trainings ({}).",
                          effort.least, clock_text(effort.least * each.seconds)));
   print_line(fmt::format(
-      "If each of up to {} is tuned and confirmed at that length, they need {:.0f} ({}).",
+      "If each of up to {} is tuned and confirmed at that length, they need about {:.0f} ({}).",
       analysis::count_text(effort.methods, "method"), effort.usual,
       clock_text(effort.usual * each.seconds)));
   print_line(design.has_budget()
@@ -80,11 +81,16 @@ int run_comparison(const CompareOptions& options) try {
   if (options.dry_run) return print_comparison_cost(design, options);
   note_idle_machines("compare");
   NotePrinter notes;
+  Headline headline;
   const auto execute = [&](const run::TrialSweep& next) {
     const auto is_noise = [&](const base::Note& note) {
       return next.is_optional || run::is_noise_of_trials(note);
     };
-    const int code = execute_stage({next.sweep, is_noise, next.is_timing}, options.work, notes);
+    const int code = execute_stage({.sweep = next.sweep,
+                                    .is_noise = is_noise,
+                                    .is_quiet = next.is_timing,
+                                    .headline = &headline},
+                                   options.work, notes);
     if (code > kEndedEarly) throw StageInterrupted{code};
   };
   const auto jobs = [&] {  // the ranks of one srun must all plan the same sweeps
@@ -92,7 +98,11 @@ int run_comparison(const CompareOptions& options) try {
     const auto gpus = run::gpus_of_batch({training}, options.work.device, models::usable_gpus);
     return own_rank().count > 1 ? 1 : options.work.count(gpus.size());
   };
-  const run::ComparisonReport report = compare_methods(design, options.folder, execute, jobs);
+  const auto progress = [&](double fraction, const std::string& state) {
+    headline.set(fraction, state);
+  };
+  const run::ComparisonReport report =
+      compare_methods(design, options.folder, {execute, jobs, progress});
   if (own_rank().number != 0) return kDone;
   if (options.json) {
     print_json(Json::parse(report.json));
@@ -125,7 +135,7 @@ void add_comparison_options(CLI::App& app, run::ComparisonOptions& question) {
   app.add_option("--seeds", question.seeds,
                  "number of seeds of the search; twice as many fresh ones confirm it (default: 3)");
   app.add_flag("--complete", question.complete,
-               "also find the shortest runs of the methods that can't win");
+               "also find the fastest runs of the methods that can't win");
   app.add_flag("--defaults", question.defaults, "add the built-in methods to the sweep's arms");
   add_criterion_options(app, question);
 }
@@ -148,8 +158,7 @@ Command compare_command(CLI::App& program) {
   app->add_flag("--dry-run", options->dry_run, "print the cost without running anything");
   app->add_flag("--json", options->json, "print one JSON object");
   app->footer(
-      "Tunes a baseline, finds each method's shortest run that is as accurate, and confirms it "
-      "with\n"
+      "Tunes a baseline, tunes each method to reach its accuracy soonest, and confirms that with\n"
       "fresh seeds. Repeat the command to resume it, or to add methods or seeds. With another\n"
       "[cluster], it reuses the trainings in the folder.\n\n"
       "Examples:\n"

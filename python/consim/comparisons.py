@@ -12,10 +12,11 @@ import functools
 import json
 import os
 import pathlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs, studies, sweeps
+from consim._output.progress import Headline
 from consim._resume import rule_state
 from consim.context import Params, keyword
 from consim.plots import Figure
@@ -25,11 +26,11 @@ if TYPE_CHECKING:
 
 _NOT_FOR_COMPARISONS = {
     "axes": 'a comparison chooses its own seeds, lengths and rates; to vary another key, give an arm "axes"',
-    "tune": "a comparison tunes the learning rate itself; rates= sets its grid",
+    "tune": 'a comparison tunes the learning rate itself; to tune another key, give an arm "tune"',
     "program": "a script sets its own length and learning rate; pass model= instead",
     "rule": 'it would replace the algorithm of every method; pass arms={"mine": {"rule": MyRule}} instead',
 }
-_NUMBERS = ("learning_rate", "value", "difference", "low", "high", "seconds", "least_seconds", "speedup", "bytes_sent")
+_NUMBERS = ("learning_rate", "value", "difference", "low", "high", "seconds", "run_seconds", "speedup", "bytes_sent")
 
 
 class Comparison:
@@ -41,8 +42,8 @@ class Comparison:
         summary: The answer in a few sentences.
         caveats: Sentences that limit the answer, such as that a learning rate is at the edge of its grid.
         winner: The name of the best method, or None if several tie.
-        table: A row for each method, from the best to the worst, with its tuned rate, length, metric, time, speedup
-            and traffic.
+        table: A row for each method, from the best to the worst, with its tuned values, steps, metric, time to the
+            target, speedup and traffic.
         latex: That table for a paper. It needs the package booktabs.
         figure: The metric against simulated time. `figure.save` writes it as SVG, PDF or PNG.
         recommended: The path of the scenario of the table's first row. Run it with the same `model` and data, and with
@@ -58,7 +59,7 @@ class Comparison:
         self.summary: list[str] = found["summary"]
         self.caveats: list[str] = found["caveats"]
         self.winner: str | None = found["winner"]
-        types = {**dict.fromkeys(_NUMBERS, "float64"), "steps": "Int64"}
+        types = {**dict.fromkeys(_NUMBERS, "float64"), "steps": "Int64", "schedule_steps": "Int64"}
         self.table: pandas.DataFrame = pandas.DataFrame(found["methods"]).astype(types).set_index("name")
         self.latex: str = (folder / "comparison.tex").read_text(encoding="utf-8")
         self.figure: Figure = Figure((folder / "comparison.svg").read_text(encoding="utf-8"))
@@ -91,7 +92,7 @@ def compare(
     defaults: bool = False,
     **arguments: Any,
 ) -> Comparison:
-    """Tunes a baseline, and finds each method's shortest run that is as accurate, and the fastest of these.
+    """Tunes a baseline, tunes each method to reach its accuracy soonest, and names the fastest.
 
     Call it again to resume it, or to add methods or seeds. With another cluster, it reuses the folder's trainings.
     With custom code, that needs `resume=True` or the same `version`, as for `consim.sweep`.
@@ -99,8 +100,8 @@ def compare(
     Args:
         scenario: A scenario as for `consim.run`. Without `arms`, it may be a sweep file whose arms are the methods.
         output_dir: The folder for the results, the figure, the table and `recommended.toml`.
-        arms: The methods by name, as for `consim.sweep`. Each may have its own "rule", "optimizer" or "step". The
-            default is a short list of built-in methods.
+        arms: The methods by name, as for `consim.sweep`. Each may have its own "rule", "optimizer" or "step", and
+            the candidates of its hyperparameters in "tune". The default is a short list of built-in methods.
         baseline: The method that sets the target. Unless an arm has that name, "ddp" is DistributedDataParallel.
         time: A budget of simulated time, such as "90 s". Each method then gets the steps that fit, and the most
             accurate one wins.
@@ -111,7 +112,7 @@ def compare(
         metric: The quantity to compare, as for `consim.study`.
         goal: "highest" or "lowest", whichever is best. A custom metric needs it.
         tolerance: By how much a method may be worse than the baseline, as for `consim.study`.
-        complete: Also find the shortest runs of the methods that can't win, for a full table.
+        complete: Also find the fastest runs of the methods that can't win, for a full table.
         defaults: Add the built-in methods to `arms`.
         **arguments: The arguments of `consim.sweep`, such as `model`, `loss`, `train`, `test`, `set` and `executor`,
             except for `axes`, `tune`, `rule` and `program`. A function for `optimizer` needs a parameter `lr`, and one
@@ -151,10 +152,10 @@ def compare(
         _require_adjustable({**given, **code}, options)
     folder = pathlib.Path(output_dir).absolute()
     code_of = functools.partial(_code_of, given, codes, defaults)
-    execute = functools.partial(_execute, given, codes, sweeps.Warner(_engine.is_noise_of_trials))
     methods = _methods(given, tables, codes, str(folder))
-    jobs = functools.partial(given["forks"].jobs_of_call, given["executor"])
-    text, found = _engine.compare(methods, options, studies.loader_batch_size(given), code_of, execute, jobs)
+    with Headline(given["progress"], "compare") as headline:
+        host = _Host(given, codes, headline.show)
+        text, found = _engine.compare(methods, options, studies.loader_batch_size(given), code_of, host)
     return Comparison(text, json.loads(found), folder)
 
 
@@ -188,24 +189,29 @@ def _code_of(
     return rule and rule_state.Instances(rule), code["optimizer"] is not usual["optimizer"], has_own_loss
 
 
-def _execute(
-    given: Mapping[str, Any],
-    codes: Mapping[str, Any],
-    warn: sweeps.Warner,
-    arms: Mapping[str, tuple[str, str]],
-    is_timing: bool,
-    is_optional: bool,
-    source: _engine.SweepRequest,
-) -> bool:
-    """Executes a `TrialSweep` of run/compare/trials.h. Each of its arms has a method, and the arm with that one's code.
+class _Host:
+    """The `ComparisonHost` of run/compare/comparison.h."""
 
-    Returns False instead of raising InputError if the sweep is optional."""
-    code = {name: codes.get(arm, {}) for name, (_, arm) in arms.items()}
-    roles = {name: (method, "timing" if is_timing else "training") for name, (method, _) in arms.items()}
-    heard = sweeps.Warner(lambda _: True) if is_timing or is_optional else warn
-    with contextlib.suppress(*[_engine.InputError] * is_optional):
-        done = studies.execute_stage({**given, "arm_code": code, "role": roles.get}, source, heard)
-        for name in sorted(done.failures.keys() - done.results.keys()):  # the others have the cause in their results
-            raise _engine.InputError(f"{arms[name.partition(',')[0]][0]}: {done.failures[name]}")
-        return True
-    return False
+    def __init__(self, given: Mapping[str, Any], codes: Mapping[str, Any], progress: Callable[[float, str], None]):
+        self._given, self._codes, self.progress = given, codes, progress
+        self._warn = sweeps.Warner(_engine.is_noise_of_trials)
+
+    def jobs(self) -> int:
+        return int(self._given["forks"].jobs_of_call(self._given["executor"]))
+
+    def execute(
+        self, arms: Mapping[str, tuple[str, str]], is_timing: bool, is_optional: bool, source: _engine.SweepRequest
+    ) -> bool:
+        """Executes a `TrialSweep`. Each of its arms has a method, and the arm with that one's code.
+
+        Returns False instead of raising InputError if the sweep is optional."""
+        code = {name: self._codes.get(arm, {}) for name, (_, arm) in arms.items()}
+        roles = {name: (method, "timing" if is_timing else "training") for name, (method, _) in arms.items()}
+        heard = sweeps.Warner(lambda _: True) if is_timing or is_optional else self._warn
+        stage = {**self._given, "arm_code": code, "role": roles.get, "has_headline": True}
+        with contextlib.suppress(*[_engine.InputError] * is_optional):
+            done = studies.execute_stage(stage, source, heard)
+            for name in sorted(done.failures.keys() - done.results.keys()):  # the others have stored their cause
+                raise _engine.InputError(f"{arms[name.partition(',')[0]][0]}: {done.failures[name]}")
+            return True
+        return False

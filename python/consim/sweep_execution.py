@@ -108,7 +108,7 @@ class Execution:
         self.repeats: dict[int, Callable[[], list[Note]]] = {}  # execute the pool's runs in this process instead
         self.arm_code: Mapping[str, Mapping[str, Any]] = arguments.get("arm_code") or {}
         title = "trials" if planned.is_tuning else "sweep"
-        self.bar = Bar(self.progress, unit="run", desc=title, miniters=0, smoothing=0)
+        self.bar = Bar(self.progress and not arguments.get("has_headline"), unit="run", desc=title, miniters=0, smoothing=0)
         self.folder, self.marker = folder, markers.Marker(folder)
         self.all = planned.runs()
         self.total = sum(run["will_run"] for run in self.all)

@@ -30,37 +30,43 @@ using run::GivenMethods;
 void give_code(GivenMethods& given, const std::string& baseline, const nb::callable& code_of) {
   const auto found = std::ranges::find(given.methods, baseline, &run::Method::name);
   const std::string usual = found == given.methods.end() ? "" : found->arm;
-  for (run::Method& method : given.methods) {
-    const nb::object code = code_of(method.arm, usual, params_in(method.scenario));
-    method.has_own_optimizer = nb::cast<bool>(code[1]);
-    method.has_own_loss = nb::cast<bool>(code[2]);
-    if (code[0].is_none()) continue;
-    const auto rule = std::make_shared<PythonRule>(code[0]);
-    put_rule({rule->name(), rule}, method.scenario);
-  }
+  for (run::Method& method : given.methods)
+    for (run::Variant& variant : method.variants) {
+      const nb::object code = code_of(method.arm, usual, params_in(variant.scenario));
+      method.has_own_optimizer = nb::cast<bool>(code[1]);
+      method.has_own_loss = nb::cast<bool>(code[2]);
+      if (code[0].is_none()) continue;
+      const auto rule = std::make_shared<PythonRule>(code[0]);
+      put_rule({rule->name(), rule}, variant.scenario);
+    }
 }
 
-// `batch_size` is that of the caller's DataLoader. `execute` returns whether it has succeeded.
+// `batch_size` is that of the caller's DataLoader. `host` has the methods of run::ComparisonHost;
+// its `execute` returns whether it has succeeded.
 std::pair<std::string, std::string> compare(const scenarios::SweepRequest& sweep,
                                             const ComparisonOptions& options,
                                             std::optional<std::int64_t> batch_size,
-                                            const nb::callable& code_of,
-                                            const nb::callable& execute, const nb::callable& jobs) {
+                                            const nb::callable& code_of, const nb::object& host) {
   GivenMethods given = run::load_methods(sweep);
   put_batch_size(batch_size, given.base);
-  for (run::Method& method : given.methods) put_batch_size(batch_size, method.scenario);
+  for (run::Method& method : given.methods)
+    for (run::Variant& variant : method.variants) put_batch_size(batch_size, variant.scenario);
   give_code(given, options.baseline, code_of);
   const run::ComparisonDesign design = design_comparison(std::move(given), options);
   const auto execute_trials = [&](const run::TrialSweep& next) {
     nb::dict arms;
     for (const auto& [arm, method] : next.arms)
       arms[nb::cast(arm)] = nb::make_tuple(method->name, method->arm);
-    if (!nb::cast<bool>(
-            execute(arms, next.is_timing, next.is_optional, scenarios::SweepRequest(next.sweep))))
+    if (!nb::cast<bool>(host.attr("execute")(arms, next.is_timing, next.is_optional,
+                                             scenarios::SweepRequest(next.sweep))))
       throw base::InputError(base::Problem{.what = "an optional sweep has failed"});
   };
-  const run::ComparisonReport report = compare_methods(design, sweep.directory, execute_trials,
-                                                       [&] { return nb::cast<int>(jobs()); });
+  const auto jobs = [&] { return nb::cast<int>(host.attr("jobs")()); };
+  const auto progress = [&](double fraction, const std::string& state) {
+    host.attr("progress")(fraction, state);
+  };
+  const run::ComparisonReport report =
+      compare_methods(design, sweep.directory, {execute_trials, jobs, progress});
   return {report.text, report.json};
 }
 
@@ -78,7 +84,7 @@ void bind_comparison(nb::module_& module) {
       .def_rw("complete", &ComparisonOptions::complete)
       .def_rw("defaults", &ComparisonOptions::defaults);
   module.def("compare", compare, "sweep"_a, "options"_a, "batch_size"_a.none(), "code_of"_a,
-             "execute"_a, "jobs"_a);
+             "host"_a);
   module.def("is_noise_of_trials", run::is_noise_of_trials, "note"_a);
 }
 

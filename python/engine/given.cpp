@@ -330,6 +330,10 @@ void put(const Given& given, Scenario& scenario, bool has_rate_key) {
 void put_batch_size(std::optional<std::int64_t> size, Scenario& scenario) {
   auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
   if (!size || workload == nullptr) return;
+  // A step may accumulate the gradients of several of the loader's batches.
+  if (workload->micro_batch_size <= size && workload->micro_batch_size &&
+      workload->batch_size % *size == 0 && scenario.given.contains("workload.batch_size"))
+    return;
   if (scenario.given.contains("workload.batch_size") && workload->batch_size != *size)
     throw base::InputError(
         {.key = "workload.batch_size",

@@ -3,13 +3,14 @@
 // sweep.
 //
 //   const ComparisonDesign design = design_comparison(load_methods({.file = "a.toml"}), {});
-//   fmt::print("{}", compare_methods(design, "results", execute, [] { return 8; }).text);
+//   fmt::print("{}", compare_methods(design, "results", {execute, [] { return 8; }}).text);
 //
-// A comparison has no state besides the results of its trials (trials.h). It therefore resumes,
-// moves and runs on several machines as a sweep does. Each call replaces these files in its folder:
+// A comparison has no state besides the results of its trials (stored_trials.h). It therefore
+// resumes, moves and runs on several machines as a sweep does. Each call replaces these files in
+// its folder:
 //
 //   comparison.json, comparison.tex, comparison.svg    the answer, its table and its figure
-//   recommended.toml                                   the best method, tuned, at its length
+//   recommended.toml                                   the best method, tuned, until the target
 //
 // Errors: those of search.h, and InputError if a file of these names wasn't written by a
 // comparison.
@@ -20,7 +21,8 @@
 #include <string>
 
 #include "run/compare/design.h"
-#include "run/compare/trials.h"
+#include "run/compare/search.h"
+#include "run/compare/stored_trials.h"
 
 namespace consim::run {
 
@@ -29,8 +31,14 @@ struct ComparisonReport {
   std::string json;  ///< the object that docs/json.md describes
 };
 
-/// `jobs` returns the number of runs that `execute` could start at once (lookahead.h).
+/// What the command or Python does for a comparison.
+struct ComparisonHost {
+  ExecuteTrials execute;
+  std::function<int()> jobs;  ///< returns the number of runs that `execute` could start at once
+  SearchProgress progress = {};
+};
+
 ComparisonReport compare_methods(const ComparisonDesign& given, const std::filesystem::path& folder,
-                                 const ExecuteTrials& execute, const std::function<int()>& jobs);
+                                 const ComparisonHost& host);
 
 }  // namespace consim::run

@@ -20,26 +20,24 @@ namespace {
 
 constexpr std::uint64_t kWorlds = 32;
 constexpr double kDiscount = 0.9;  // of a world's vote, for each request that comes before
-
-using Length = std::pair<const Method*, std::int64_t>;
-using Setting = std::tuple<const Method*, std::int64_t, double>;  // with a rate
+constexpr double kLeastWeight = 0.01;
 
 /// The answers that the real trials have given.
 struct Known {
-  std::map<TrialRun, double> scores;
-  std::map<Length, double> seconds;
+  std::map<TrialRun, Series> scores;
+  std::map<Setting, double> seconds;
   std::map<Setting, RunCost> costs;
-  std::map<Setting, Measured> measured;
-  std::vector<double> reference;  ///< the values of the first measurement
+  std::map<std::pair<Setting, std::size_t>, Measured> measured;  ///< by the number of seeds too
+  std::vector<double> reference;  ///< the final values of the first measurement
 };
 
 /// What the worlds ask for beyond that, with the weights of their votes.
 struct Votes {
-  std::map<TrialRun, double> trainings;
-  std::map<std::tuple<const Method*, std::int64_t, bool>, double> timings;  ///< as timing_runs()
+  std::map<TrialRun, double> trainings, measured_timings;
+  std::map<Setting, double> timings;
 };
 
-/// Thrown when a world needs a time that can't be guessed.
+/// Thrown when a world needs a time that can't be guessed, or its votes no longer count.
 struct Unforeseeable {};
 
 double doublings(double from, double to) { return std::log2(to / from); }
@@ -65,27 +63,30 @@ class World final : public Trials {
 
   GivenLength length() const override { return real_.length(); }
   Criterion criterion() const override { return real_.criterion(); }
-  bool stays_at_chance(const Method&, std::int64_t, double) override { return false; }
+  bool stays_at_chance(const Setting&) override { return false; }
 
-  double least_seconds(const Method& method, std::int64_t steps) override {
-    if (known_.seconds.contains({&method, steps})) return known_.seconds.at({&method, steps});
-    votes_.timings[{&method, steps, false}] += weight_;
-    const auto given = known_.seconds.find({&method, length().steps});
-    const double seconds = given == known_.seconds.end() ? INFINITY : given->second;
-    return seconds * static_cast<double>(steps) / static_cast<double>(length().steps);
+  // Any other setting of the method gives the time per step.
+  double least_seconds(const Setting& setting) override {
+    if (known_.seconds.contains(setting)) return known_.seconds.at(setting);
+    votes_.timings[setting] = std::max(votes_.timings[setting], weight_);
+    auto other = known_.seconds.lower_bound(setting);
+    if (other != known_.seconds.begin() &&
+        (other == known_.seconds.end() || other->first.method != setting.method))
+      --other;
+    if (other == known_.seconds.end() || other->first.method != setting.method) return INFINITY;
+    return other->second * static_cast<double>(setting.length) /
+           static_cast<double>(other->first.length);
   }
 
-  RunCost full_cost(const Method& method, std::int64_t steps, double rate) override {
-    if (!known_.costs.contains({&method, steps, rate})) throw Unforeseeable();
-    return known_.costs.at({&method, steps, rate});
+  RunCost full_cost(const Setting& setting) override {
+    if (!known_.costs.contains(setting)) throw Unforeseeable();
+    return known_.costs.at(setting);
   }
 
-  std::vector<double> scores(const Method& method, std::int64_t steps,
-                             const std::vector<double>& rates,
-                             const std::vector<std::uint64_t>& seeds) override {
-    std::vector<double> all;
+  std::vector<Series> scores(const std::vector<Setting>& settings, const Seeds& seeds) override {
+    std::vector<Series> all;
     std::vector<TrialRun> asked;
-    for (const TrialRun& run : trial_runs(method, TrialKind::kSearch, steps, rates, seeds)) {
+    for (const TrialRun& run : trial_runs(settings, TrialKind::kSearch, seeds)) {
       if (!scores_.contains(run)) scores_.emplace(asked.emplace_back(run), guess(run));
       all.push_back(scores_.at(run));
     }
@@ -94,13 +95,22 @@ class World final : public Trials {
   }
 
   // Fresh seeds mostly confirm the search.
-  Measured measure(const Method& method, std::int64_t steps, double rate) override {
-    if (known_.measured.contains({&method, steps, rate}))
-      return known_.measured.at({&method, steps, rate});
-    vote(trial_runs(method, TrialKind::kTest, steps, {rate}, design_.fresh_seeds()));
-    votes_.timings[{&method, steps, true}] += weight_ / 2;  // these take more cores
-    Measured guessed{steps, rate, known_.reference, {least_seconds(method, steps)}};
-    guessed.values.resize(design_.fresh_seeds().size(), 1);
+  Measured measure(const Setting& setting, const Seeds& seeds) override {
+    if (known_.measured.contains({setting, seeds.size()}))
+      return known_.measured.at({setting, seeds.size()});
+    if (setting.variant().coupling == Coupling::kNone)
+      for (const TrialRun& run : trial_runs({setting}, TrialKind::kTiming, seeds))
+        votes_.measured_timings[run] += weight_ / kWorlds;
+    vote(trial_runs({setting}, TrialKind::kTest, seeds));
+    const double pace = least_seconds(timed_as(setting.with_length(length().steps))) *
+                        static_cast<double>(setting.variant().accumulation) /
+                        static_cast<double>(length().steps);
+    Measured guessed;
+    for (const std::int64_t step : evaluation_steps(setting))
+      guessed.costs.push_back({pace * static_cast<double>(step)});
+    for (std::size_t s = 0; s < seeds.size(); ++s)
+      guessed.values.emplace_back(guessed.costs.size(),
+                                  s < known_.reference.size() ? known_.reference[s] : 1);
     return guessed;
   }
 
@@ -108,35 +118,44 @@ class World final : public Trials {
   void vote(const std::vector<TrialRun>& runs) {
     for (const TrialRun& run : runs) votes_.trainings[run] += weight_;
     if (!runs.empty()) weight_ *= kDiscount;
+    if (weight_ < kLeastWeight) throw Unforeseeable();
   }
 
   // The variance of the difference between two scores, in squared tolerances.
-  static double variance(const TrialRun& a, const TrialRun& b) {
-    return 0.5 * (a.seed != b.seed) + 2 * std::abs(doublings(a.rate, b.rate)) +
-           3 * std::abs(doublings(static_cast<double>(a.steps), static_cast<double>(b.steps))) +
-           4 * (a.method != b.method);
+  static double variance(const TrialRun& first, const TrialRun& second) {
+    const Setting &a = first.setting, &b = second.setting;
+    return 0.5 * (first.seed != second.seed) + 2 * std::abs(doublings(a.rate, b.rate)) +
+           3 * std::abs(doublings(static_cast<double>(a.length), static_cast<double>(b.length))) +
+           (a.method != b.method ? 4 : 2 * (a.index != b.index));
   }
 
-  // Longer runs tend to be better. Other methods and rates tend to be worse.
-  double guess(const TrialRun& run) {
-    if (scores_.empty()) return 1;
-    const auto [near, score] =
+  // Longer runs tend to be better. Other variants and rates tend to be worse. The curve keeps the
+  // shape of the nearest one.
+  Series guess(const TrialRun& run) {
+    const Setting& own = run.setting;
+    Series guessed(evaluation_steps(own).size(), 1);
+    if (scores_.empty()) return guessed;
+    const auto& [nearest, scores] =
         *std::ranges::min_element(scores_, {}, [&](auto& one) { return variance(one.first, run); });
-    if (std::isinf(score)) return score;
+    const Setting& near = nearest.setting;
     Criterion unit = criterion();
-    unit.set_tolerance(design_.tolerance, score);
-    const double start = run.method->scenario.optimizer.learning_rate.peak;
+    unit.set_tolerance(design_.tolerance, std::isinf(scores.back()) ? 0 : scores.back());
+    const double start = own.variant().scenario.optimizer.learning_rate.peak;
     const double drift =
-        2 * doublings(static_cast<double>(near.steps), static_cast<double>(run.steps)) -
-        (std::abs(doublings(start, run.rate)) - std::abs(doublings(start, near.rate))) -
-        (near.method != run.method);
-    return score + unit.tolerance * (drift + std::sqrt(variance(near, run)) * random_.normal());
+        2 * doublings(static_cast<double>(near.length), static_cast<double>(own.length)) -
+        (std::abs(doublings(start, own.rate)) - std::abs(doublings(start, near.rate))) -
+        (near.method != own.method || near.index != own.index);
+    const double shift =
+        unit.tolerance * (drift + std::sqrt(variance(nearest, run)) * random_.normal());
+    for (std::size_t i = 0; i < guessed.size(); ++i)
+      guessed[i] = scores[((i + 1) * scores.size() - 1) / guessed.size()] + shift;
+    return guessed;
   }
 
   const ComparisonDesign& design_;
   const Trials& real_;
   const Known& known_;
-  std::map<TrialRun, double> scores_;
+  std::map<TrialRun, Series> scores_;
   base::RandomStream random_;
   Votes& votes_;
   double weight_ = 1;
@@ -150,36 +169,33 @@ class Lookahead final : public Trials {
 
   GivenLength length() const override { return real_.length(); }
   Criterion criterion() const override { return real_.criterion(); }
-  bool stays_at_chance(const Method& method, std::int64_t steps, double rate) override {
-    return real_.stays_at_chance(method, steps, rate);
+  bool stays_at_chance(const Setting& setting) override { return real_.stays_at_chance(setting); }
+  double least_seconds(const Setting& setting) override {
+    if (known_.seconds.contains(setting)) return known_.seconds.at(setting);
+    run_ahead(real_.timing_runs(setting));
+    return known_.seconds[setting] = real_.least_seconds(setting);
   }
-  double least_seconds(const Method& method, std::int64_t steps) override {
-    run_ahead(real_.timing_runs(method, steps));
-    return known_.seconds[{&method, steps}] = real_.least_seconds(method, steps);
-  }
-  RunCost full_cost(const Method& method, std::int64_t steps, double rate) override {
-    return known_.costs[{&method, steps, rate}] = real_.full_cost(method, steps, rate);
+  RunCost full_cost(const Setting& setting) override {
+    return known_.costs[setting] = real_.full_cost(setting);
   }
 
-  std::vector<double> scores(const Method& method, std::int64_t steps,
-                             const std::vector<double>& rates,
-                             const std::vector<std::uint64_t>& seeds) override {
-    const std::vector<TrialRun> runs = trial_runs(method, TrialKind::kSearch, steps, rates, seeds);
+  std::vector<Series> scores(const std::vector<Setting>& settings, const Seeds& seeds) override {
+    const std::vector<TrialRun> runs = trial_runs(settings, TrialKind::kSearch, seeds);
     const std::vector<TrialRun> ahead = run_ahead(runs);
-    const std::vector<double> all = real_.scores(method, steps, rates, seeds);
+    const std::vector<Series> all = real_.scores(settings, seeds);
     learn(runs);
     learn(ahead);
     return all;
   }
 
-  Measured measure(const Method& method, std::int64_t steps, double rate) override {
-    const std::vector<TrialRun> ahead =
-        run_ahead(trial_runs(method, TrialKind::kTest, steps, {rate}, design_.fresh_seeds()));
-    run_ahead(real_.timing_runs(method, steps, /*is_measured=*/true));
-    const Measured measured = real_.measure(method, steps, rate);
-    if (known_.reference.empty()) known_.reference = measured.values;
+  Measured measure(const Setting& setting, const Seeds& seeds) override {
+    const std::vector<TrialRun> ahead = run_ahead(trial_runs({setting}, TrialKind::kTest, seeds));
+    if (setting.variant().coupling == Coupling::kNone)
+      run_ahead(trial_runs({setting}, TrialKind::kTiming, seeds));
+    const Measured measured = real_.measure(setting, seeds);
+    if (known_.reference.empty()) known_.reference = measured.at(measured.costs.size() - 1);
     learn(ahead);
-    return known_.measured[{&method, steps, rate}] = measured;
+    return known_.measured[{setting, seeds.size()}] = measured;
   }
 
  private:
@@ -188,7 +204,7 @@ class Lookahead final : public Trials {
     base::AllProblems ignored;  // the search reports those of the runs that it needs
     for (const TrialRun& run : runs)
       if (run.kind == TrialKind::kSearch)
-        ignored.of([&] { known_.scores.emplace(run, real_.score_of(run)); });
+        ignored.of([&] { known_.scores.emplace(run, real_.scores_of(run)); });
   }
 
   /// Returns the timing-only runs or the trainings that the search may ask for, from the likeliest.
@@ -200,15 +216,10 @@ class Lookahead final : public Trials {
       } catch (const Unforeseeable&) {
       } catch (const base::InputError&) {  // such as a baseline that diverges
       }
-    std::map<TrialRun, double> votes;
-    if (!is_timing)
-      votes = std::move(all.trainings);
-    else
-      for (const auto& [request, weight] : all.timings) {
-        const auto& [method, steps, is_measured] = request;
-        for (const TrialRun& run : real_.timing_runs(*method, steps, is_measured))
-          votes[run] += weight;
-      }
+    std::map<TrialRun, double>& votes = is_timing ? all.measured_timings : all.trainings;
+    if (is_timing)
+      for (const auto& [setting, weight] : all.timings)
+        for (const TrialRun& run : real_.timing_runs(setting)) votes[run] += weight;
     auto runs = votes | std::views::keys | std::ranges::to<std::vector>();
     std::ranges::stable_sort(runs, std::greater(), [&](const auto& run) { return votes.at(run); });
     return runs;
@@ -222,15 +233,22 @@ class Lookahead final : public Trials {
     const std::ptrdiff_t spare = real_.runs_at_once(jobs_()) - std::ssize(needed);
     if (spare < 2) return {};  // a single guess rarely saves a sweep
     const bool is_timing = needed.front().kind == TrialKind::kTiming;
-    if (!is_timing) least_seconds(design_.methods.front(), length().steps);  // the worlds scale it
     const std::set<TrialRun> asked(needed.begin(), needed.end());
     // A longer run would hold up the search.
-    const std::int64_t longest = std::max(needed.front().steps, length().steps);
+    const std::int64_t longest = std::max(needed.front().setting.length, length().steps);
     const std::filesystem::path folder = real_.path_of(needed.front()).parent_path();
+    const auto is_elsewhere = [&](const TrialRun& run) {
+      return real_.path_of(run).parent_path() != folder;
+    };
+    std::erase_if(needed, is_elsewhere);
     std::vector<TrialRun> ahead = foreseen(is_timing);
     std::erase_if(ahead, [&](const TrialRun& run) {
-      return asked.contains(run) || (run.steps > longest && !is_timing) || is_stored(run) ||
-             real_.path_of(run).parent_path() != folder;
+      // Only timing tells whether a variant can run.
+      const bool is_untimed =
+          !is_timing && run.setting.index != run.setting.method->first_variant() &&
+          !known_.seconds.contains(timed_as(run.setting.with_length(length().steps)));
+      return is_untimed || asked.contains(run) || (run.setting.length > longest && !is_timing) ||
+             is_stored(run) || is_elsewhere(run);
     });
     ahead.resize(static_cast<std::size_t>(std::min(spare, std::ssize(ahead))));
     needed.append_range(ahead);
@@ -254,9 +272,10 @@ class Lookahead final : public Trials {
 }  // namespace
 
 ComparisonAnswer search_with_lookahead(const ComparisonDesign& design, ComparisonTrials& trials,
-                                       const std::function<int()>& jobs) {
+                                       const std::function<int()>& jobs,
+                                       const SearchProgress& progress) {
   Lookahead lookahead(design, trials, jobs);
-  return search_methods(design, lookahead);
+  return search_methods(design, lookahead, progress);
 }
 
 }  // namespace consim::run

@@ -15,11 +15,13 @@
 #include <functional>
 
 #include "run/compare/search.h"
+#include "run/compare/stored_trials.h"
 
 namespace consim::run {
 
 /// `jobs` returns the number of trainings with one core each that could now start at once.
 ComparisonAnswer search_with_lookahead(const ComparisonDesign& design, ComparisonTrials& trials,
-                                       const std::function<int()>& jobs);
+                                       const std::function<int()>& jobs,
+                                       const SearchProgress& progress);
 
 }  // namespace consim::run

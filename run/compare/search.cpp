@@ -5,130 +5,174 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
-#include <numeric>
 #include <ranges>
+#include <set>
 #include <tuple>
 #include <utility>
 
 #include "analysis/statistics.h"
 #include "analysis/verdict.h"
 #include "base/errors.h"
-#include "run/answers/answer_files.h"
+#include "run/compare/built_in.h"
+#include "run/compare/tuner.h"
 
 namespace consim::run {
 namespace {
 
 using analysis::deviation_of;
+using analysis::Effect;
 using analysis::mean_of;
 using Numbers = std::vector<double>;
 
 constexpr std::int64_t kMaxBudgetLength = 100;  // times the scenario's
+constexpr int kMaxAttempts = 3;
+constexpr double kGain = 1.03;  // by which a setting must be faster to be worth a training
 
-Numbers gains_over(const Numbers& reference, Numbers values, double sign = 1) {
+Effect effect_over(const Numbers& reference, Numbers values, double sign) {
   for (std::size_t s = 0; s < values.size(); ++s) values[s] = sign * (values[s] - reference[s]);
-  return values;
+  if (!std::isfinite(mean_of(values))) return {.mean = results::kNone};
+  return analysis::paired_effects({values}).front();
 }
 
-struct TunedRate {
-  double rate = 0;
-  Numbers scores;  ///< with the first seed, or with all
-  bool is_at_edge = false;
+// Returns the first index, not below `earliest`, from which `holds` is true up to the last one.
+std::optional<std::size_t> first_from(std::size_t earliest, std::size_t count, const auto& holds) {
+  std::size_t first = count;
+  while (first > earliest && holds(first - 1)) --first;
+  return first < count ? std::optional(first) : std::nullopt;
+}
+
+/// A setting that may be a method's fastest.
+struct Candidate {
+  enum Stage : std::uint8_t { kUntried, kOneSeed, kAllSeeds };
+  double seconds;  ///< its estimated time to the target
+  Setting setting;
+  Stage stage;
+  std::size_t stop = 0;
+
+  bool operator<(const Candidate& other) const {
+    return std::tie(seconds, setting, stage) < std::tie(other.seconds, other.setting, other.stage);
+  }
 };
 
 class MethodSearch {
  public:
-  MethodSearch(const ComparisonDesign& design, Trials& trials)
-      : design_(design), trials_(trials), baseline_(design.methods.front()) {}
+  MethodSearch(const ComparisonDesign& design, Trials& trials, const SearchProgress& progress)
+      : design_(design), trials_(trials), progress_(progress), baseline_(design.methods.front()) {}
 
   ComparisonAnswer answer() && {
     for (const std::string& note : design_.notes) note_once(note + ".");
-    std::vector<const Method*> others;
-    for (const Method& method : design_.methods | std::views::drop(1)) others.push_back(&method);
     if (design_.has_budget())
-      compare_on_budget(others);
+      compare_on_budget();
     else
-      race_to_target(std::move(others));
+      race_to_target();
     return std::move(answer_);
   }
 
  private:
   void note_once(const std::string& note) {
-    if (std::ranges::count(answer_.notes, note) == 0) answer_.notes.push_back(note);
+    if (!std::ranges::contains(answer_.notes, note)) answer_.notes.push_back(note);
   }
 
-  // ---- Tuning
+  // `share` is that of this method's search.
+  void report(const Method& method, double share) const {
+    if (!progress_) return;
+    const auto& rows = answer_.methods;
+    std::string state = "tuning " + method.name;
+    if (const auto best = std::ranges::min_element(rows, {}, &MethodAnswer::time_to_target);
+        best != rows.end() && !design_.has_budget())
+      state += fmt::format("; best so far: {}, {} s", best->method().name,
+                           cell_text(best->cost.seconds));
+    progress_(
+        (static_cast<double>(rows.size()) + share) / static_cast<double>(design_.methods.size()),
+        state);
+  }
+  void report(const Method& method, const Tuner& tuner) const {
+    report(method, tuner.spent() / (tuner.spent() + kTuningBudget / 2));
+  }
 
-  std::size_t first_rate(const Method& method, std::int64_t steps, const Numbers& rates) {
-    const scenarios::OptimizerConfig &own = method.scenario.optimizer,
-                                     &usual = baseline_.scenario.optimizer;
+  // A method with the baseline's optimizer starts from its best rate.
+  Setting start_of(const Method& method) const {
+    const scenarios::OptimizerConfig &own = method.scenario().optimizer,
+                                     &usual = baseline_.scenario().optimizer;
     const bool is_alike = !method.has_own_optimizer && own.rule.index() == usual.rule.index() &&
                           own.learning_rate.peak == usual.learning_rate.peak;
-    double start = is_alike && reference_.rate > 0 ? reference_.rate : own.learning_rate.peak;
-    if (!design_.has_budget() && steps > trials_.length().steps)  // that length has come first
-      start = climb(method, trials_.length().steps).rate;
+    const double tuned = answer_.reference.setting.rate;
+    const double start = is_alike && tuned > 0 ? tuned : own.learning_rate.peak;
     const auto distance = [&](double rate) { return std::abs(std::log(rate / start)); };
-    return static_cast<std::size_t>(std::ranges::min_element(rates, {}, distance) - rates.begin());
-  }
-
-  // While all runs diverge, the lowest rate counts as the best. Among rates that are all too high,
-  // noise makes false peaks, so a peak that misses the target needs two worse rates below it.
-  TunedRate climb(const Method& method, std::int64_t steps) {
-    const Numbers rates = design_.rates_of(method);
-    std::size_t best = first_rate(method, steps, rates);
-    std::size_t low = best > 0 ? best - 1 : 0, high = std::min(best + 1, rates.size() - 1);
-    while (true) {
-      const Numbers tried(rates.begin() + static_cast<std::ptrdiff_t>(low),
-                          rates.begin() + static_cast<std::ptrdiff_t>(high) + 1);
-      const Numbers scores = trials_.scores(method, steps, tried, {design_.base.seed});
-      const auto top = std::ranges::max_element(scores);
-      if (*top > scores[best - low] || std::isinf(*top))
-        best = low + static_cast<std::size_t>(top - scores.begin());
-      const bool is_in_doubt = reference_.rate > 0 && *top < near_miss();
-      const bool falls = best <= low + (is_in_doubt ? 1 : 0) && low > 0,
-                 rises = best == high && high + 1 < rates.size();
-      if (!falls && !rises)
-        return {rates[best], {*top}, rates.size() > 1 && (best == 0 || best + 1 == rates.size())};
-      low -= falls ? 1 : 0;
-      high += rises ? 1 : 0;
-    }
-  }
-
-  // One seed favors rates at the edge of stability. The next lower rate therefore gets all seeds
-  // too if it was within the tolerance, or if another seed diverges, and the better mean wins.
-  TunedRate with_all_seeds(const Method& method, std::int64_t steps, TunedRate tuned) {
-    if (std::isinf(tuned.scores.front())) return tuned;
-    const Numbers rates = design_.rates_of(method);
-    const double close = tuned.scores.front() - answer_.tolerance;
-    tuned.scores = trials_.scores(method, steps, {tuned.rate}, design_.search_seeds());
-    for (auto rate = std::ranges::find(rates, tuned.rate); rate != rates.begin();) {
-      --rate;
-      const bool is_stable = std::isfinite(mean_of(tuned.scores));
-      if (is_stable && trials_.scores(method, steps, {*rate}, {design_.base.seed}).front() < close)
-        break;
-      const Numbers scores = trials_.scores(method, steps, {*rate}, design_.search_seeds());
-      if (mean_of(scores) > mean_of(tuned.scores)) tuned = {*rate, scores, rate == rates.begin()};
-      if (std::isfinite(mean_of(tuned.scores))) break;
-    }
-    return tuned;
+    return {&method, method.first_variant(), trials_.length().steps,
+            std::ranges::min(design_.rates_of(method), {}, distance)};
   }
 
   // ---- Fresh seeds
 
-  // Returns whether they show that the method is no worse than the reference, within the tolerance.
-  bool test(MethodAnswer& row, std::int64_t steps, const TunedRate& tuned) {
-    row.measured = trials_.measure(*row.method, steps, tuned.rate);
-    row.is_rate_at_edge = tuned.is_at_edge;
-    row.value = mean_of(row.measured->values);
-    ++row.attempts;
-    if (!std::isfinite(row.value)) return false;
-    const analysis::Effect effect = analysis::paired_effects(
-        {gains_over(answer_.reference.measured->values, row.measured->values, answer_.sign())})[0];
-    row.difference = answer_.sign() * effect.mean;
-    row.margin = effect.margin;
-    return effect.mean - effect.margin >= -answer_.tolerance;
+  // Returns the effect at each evaluation, and leaves the runs in the row.
+  std::vector<Effect> measure(MethodAnswer& row, std::int64_t multiple) {
+    const Seeds seeds = design_.fresh_seeds(multiple);
+    if (seeds.size() > reference_values_.size()) {
+      const Measured reference = trials_.measure(answer_.reference.setting, seeds);
+      reference_values_ = reference.at(reference.costs.size() - 1);
+    }
+    row.measured = trials_.measure(row.setting, seeds);
+    std::vector<Effect> effects;
+    for (std::size_t i = 0; i < row.measured->costs.size(); ++i)
+      effects.push_back(effect_over(reference_values_, row.measured->at(i), answer_.sign()));
+    return effects;
   }
 
-  void set_reference(std::int64_t steps) {
+  void end_at(MethodAnswer& row, std::size_t stop, const Effect& effect) const {
+    row.stop = stop;
+    row.cost = row.measured->costs[stop];
+    row.value = mean_of(row.measured->at(stop));
+    row.difference = answer_.sign() * effect.mean;
+    row.margin = effect.margin;
+    if (!std::isfinite(row.value)) row = {row.setting, MethodStatus::kDiverged};
+  }
+
+  MethodAnswer whole_run(const Setting& setting) {
+    MethodAnswer row{setting};
+    const std::vector<Effect> effects = measure(row, 2);
+    end_at(row, effects.size() - 1, effects.back());
+    row.attempts = 1;
+    return row;
+  }
+
+  // Returns the run that ends where the fresh seeds confirm the target, or else the whole run. Half
+  // of them may already show a miss.
+  MethodAnswer confirmed(const Setting& setting, std::optional<std::size_t> earliest,
+                         double deadline) {
+    const double least = -answer_.tolerance;
+    MethodAnswer row{setting};
+    for (std::int64_t multiple = earliest ? 2 : 1;; multiple *= 2) {
+      const std::vector<Effect> effects = measure(row, multiple);
+      const std::size_t last = effects.size() - 1;
+      const auto from = [&](double margins) {
+        return first_from(earliest.value_or(last), effects.size(), [&](std::size_t i) {
+          return effects[i].mean - margins * effects[i].margin >= least;
+        });
+      };
+      const auto seconds = [&](std::optional<std::size_t> stop) {
+        return stop ? row.measured->costs[*stop].seconds : INFINITY;
+      };
+      const bool misses = effects[last].mean + effects[last].margin < least;
+      const std::optional<std::size_t> shown = from(1);
+      const bool matters = seconds(from(0)) < std::min(deadline, seconds(shown) / kTieFactor);
+      if (multiple == 1 ? !misses : multiple == 2 && matters && reference_holds(4)) continue;
+      row.status = shown    ? MethodStatus::kBehind
+                   : misses ? MethodStatus::kMissed
+                            : MethodStatus::kNotShown;
+      end_at(row, shown.value_or(last), effects[shown.value_or(last)]);
+      return row;
+    }
+  }
+
+  // Whether the reference converges with this many fresh seeds, so that they can be paired.
+  bool reference_holds(std::int64_t multiple) {
+    MethodAnswer row{answer_.reference.setting};
+    return std::isfinite(measure(row, multiple).back().mean);
+  }
+
+  // `best` has the baseline's best score with the first seed.
+  void set_reference(Tuner& tuner, const Setting& best) {
     const auto require = [&](bool holds, const std::string& fault) {
       if (!holds)
         throw base::InputError(
@@ -137,157 +181,209 @@ class MethodSearch {
                                  baseline_.name, fault),
              .allowed = "check the data and the learning rate, or add a warm-up"});
     };
-    const TunedRate climbed = climb(baseline_, steps);
     static_cast<Criterion&>(answer_) = trials_.criterion();
-    answer_.set_tolerance(design_.tolerance, climbed.scores.front());  // until the fresh seeds tell
-    reference_ = with_all_seeds(baseline_, steps, climbed);
-    require(std::isfinite(mean_of(reference_.scores)), "diverges at all rates that were tried");
-    require(!trials_.stays_at_chance(baseline_, steps, reference_.rate),
-            "stays at chance accuracy");
+    answer_.set_tolerance(design_.tolerance, tuner.score(best));  // until the fresh seeds tell
+    bar_.tolerance = answer_.tolerance;
+    const Setting setting = answer_.reference.setting = tuner.steadied(best);
+    for (const Series& one : tuner.scores(setting, design_.search_seeds()))
+      reference_scores_.push_back(one.back());
+    require(std::isfinite(mean_of(reference_scores_)), "diverges at all rates that were tried");
+    require(!trials_.stays_at_chance(setting), "stays at chance accuracy");
     for (const Method& method : design_.methods)
       if (method.has_own_loss && measure_of(answer_.metric).score == results::Score::kLoss)
         design_.options.reject("metric",
                                fmt::format("{} has its own loss, so its {} isn't comparable",
                                            method.name, answer_.metric.column),
                                "expected a metric that all methods share, such as one of metrics=");
-    MethodAnswer& row = answer_.reference = {&baseline_};
-    row.measured = trials_.measure(baseline_, steps, reference_.rate);
-    const double value = mean_of(row.measured->values);
-    require(std::isfinite(value),
-            fmt::format("diverges with a fresh seed at its tuned rate of {}", reference_.rate));
-    answer_.set_tolerance(design_.tolerance, value);
-    test(row, steps, reference_);
+    answer_.reference = whole_run(setting);
+    require(std::isfinite(answer_.reference.value),
+            fmt::format("diverges with a fresh seed at its tuned rate of {}", setting.rate));
+    answer_.set_tolerance(design_.tolerance, answer_.reference.value);
+    const double target = reference_scores_.front() - answer_.tolerance;
+    bar_ = {target, target - std::max(answer_.tolerance, 2 * deviation_of(reference_scores_)),
+            answer_.tolerance};
   }
 
-  // ---- The shortest run that reaches the target
+  // ---- The fastest run that reaches the target
 
-  // With one seed, a score this far below the target may still be bad luck.
-  double near_miss() const {
-    const double slack = std::max(answer_.tolerance, 2 * deviation_of(reference_.scores));
-    return reference_.scores.front() - answer_.tolerance - slack;
-  }
-
-  std::optional<TunedRate> passes(const Method& method, std::int64_t steps) {
-    if (&method == &baseline_ && steps == trials_.length().steps) return reference_;
-    TunedRate tuned = climb(method, steps);
-    if (tuned.scores.front() < near_miss()) return std::nullopt;
-    tuned = with_all_seeds(method, steps, tuned);
-    const Numbers gains = gains_over(reference_.scores, tuned.scores);
-    const double error = deviation_of(gains) / std::sqrt(static_cast<double>(gains.size()));
-    if (mean_of(gains) - error >= -answer_.tolerance) return tuned;
-    return std::nullopt;
-  }
-
-  // Tries a longer run than the one for which `rate` is best: with that rate, and then in both
-  // directions for as long as the score rises.
-  bool is_hopeless(const Method& method, std::int64_t steps, double rate) {
-    const Numbers rates = design_.rates_of(method);
-    for (const std::ptrdiff_t direction : {-1, 1}) {
-      double best = -INFINITY;
-      for (auto i = std::ranges::find(rates, rate) - rates.begin(); 0 <= i && i < std::ssize(rates);
-           i += direction) {
-        const double next = rates[static_cast<std::size_t>(i)];
-        const double score = trials_.scores(method, steps, {next}, {design_.base.seed}).front();
-        if (score >= near_miss()) return false;
-        if (direction < 0 ? score < best : score <= best)
-          break;  // lower rates may end a divergence
-        best = score;
-      }
-    }
-    return true;
-  }
-
-  // Returns the index of the first length that may pass, or the number of lengths. Before it walks
-  // up, a run of the greatest length shows whether that is worthwhile.
-  std::size_t first_hope(const Method& method, const std::vector<std::int64_t>& lengths) {
-    if (lengths.empty()) return 0;
-    const auto given = std::ranges::upper_bound(lengths, trials_.length().steps) - lengths.begin();
-    std::size_t first = static_cast<std::size_t>(given) - 1;
-    if (passes(method, lengths[first])) {
-      while (first > 0 && passes(method, lengths[first - 1])) --first;
-      return first;
-    }
-    if (first + 2 >= lengths.size()) return first + 1;
-    const double rate = climb(method, lengths[first]).rate;
-    return is_hopeless(method, lengths.back(), rate) ? lengths.size() : first + 1;
-  }
-
-  // Returns the number of lengths that may end in time. Only those near the limit are timed.
-  std::size_t count_in_time(const Method& method, const std::vector<std::int64_t>& lengths,
-                            double most_seconds) {
-    if (std::isinf(most_seconds)) return lengths.size();
-    const double steps = most_seconds / pace_of(method);
-    const auto fits = [&](std::size_t i) {
-      return trials_.least_seconds(method, lengths[i]) <= most_seconds;
-    };
-    std::size_t count = 0;
-    while (count < lengths.size() && static_cast<double>(lengths[count]) <= steps) ++count;
-    while (count < lengths.size() && fits(count)) ++count;
-    while (count > 0 && !fits(count - 1)) --count;
-    return count;
-  }
-
-  double pace_of(const Method& method) {
-    return trials_.least_seconds(method, trials_.length().steps) /
-           static_cast<double>(trials_.length().steps);
-  }
-
-  MethodAnswer shortest_run(const Method& method, double most_seconds) {
-    const std::vector<std::int64_t> all = all_lengths();
-    std::vector<std::int64_t> lengths = all;
-    lengths.resize(count_in_time(method, all, most_seconds));
-    MethodAnswer row{&method};
-    for (std::size_t i = first_hope(method, lengths); i < lengths.size(); ++i) {
-      const std::optional<TunedRate> tuned = passes(method, lengths[i]);
-      if (!tuned) continue;
-      row.is_shortest_length = i == 0 && all.size() > 1;
-      if (test(row, lengths[i], *tuned)) return row;
-      if (std::isfinite(row.value) && answer_.sign() * row.difference > -answer_.tolerance)
-        undecided_.emplace(method.name, row);
-    }
-    if (lengths.size() == all.size())
-      return {.method = &method, .status = MethodStatus::kMissed, .attempts = row.attempts};
-    return {.method = &method,
-            .status = MethodStatus::kRuledOut,
-            .least_seconds = trials_.least_seconds(method, all[lengths.size()]),
-            .attempts = row.attempts};
-  }
-
-  std::vector<std::int64_t> all_lengths() const {
-    std::vector<std::int64_t> lengths;
-    for (const double factor : design_.options.lengths) {
-      const std::int64_t steps = std::llround(factor * static_cast<double>(trials_.length().steps));
-      if (steps > 0 && (lengths.empty() || steps > lengths.back())) lengths.push_back(steps);
-    }
-    return lengths;
-  }
-
-  void race_to_target(std::vector<const Method*> others) {
-    std::map<const Method*, double>
-        pace;  // timing comes first, since it finds invalid methods soon
-    for (const Method* method : others) pace[method] = pace_of(*method);
-    std::ranges::stable_sort(others, {}, [&](const Method* method) { return pace[method]; });
-    set_reference(trials_.length().steps);
-    std::vector<MethodAnswer>& rows = answer_.methods = {shortest_run(baseline_, INFINITY)};
-    const auto seconds = [](const MethodAnswer& row) {
-      return row.measured ? row.measured->cost.seconds : INFINITY;
-    };
-    const auto tie_limit = [&] {
-      return kTieFactor * seconds(*std::ranges::min_element(rows, {}, seconds));
-    };
-    for (const Method* method : others)
-      rows.push_back(shortest_run(*method, design_.options.complete ? INFINITY : tie_limit()));
-    std::ranges::stable_sort(rows, {}, [&](const MethodAnswer& row) {
-      return std::tuple(seconds(row), row.status, std::fmax(row.least_seconds, 0));
+  // Returns the evaluation from which the mean over these seeds of the search meets the target.
+  std::optional<std::size_t> stop_of(Tuner& tuner, const Setting& setting, const Seeds& seeds) {
+    const std::vector<Series> scores = tuner.scores(setting, seeds);
+    const std::size_t count = scores.front().size();
+    return first_from(0, count, [&](std::size_t i) {
+      Numbers gains;
+      for (const Series& one : scores) gains.push_back(one[i] - reference_scores_[gains.size()]);
+      const bool is_strict = i + 1 == count && seeds.size() > 1;
+      const double error =
+          is_strict ? deviation_of(gains) / std::sqrt(static_cast<double>(seeds.size())) : 0;
+      return mean_of(gains) - error >= -answer_.tolerance;
     });
-    award([&](const MethodAnswer& row) { return seconds(row) <= tie_limit(); });
-    for (const auto& [name, row] : undecided_)
-      if (seconds(row) < seconds(rows.front()))
-        note_once(
-            fmt::format("With {} steps and {} s, {} was undecided ({}); more seeds might show that "
-                        "it reaches the target.",
-                        row.measured->steps, cell_text(seconds(row)), name,
-                        difference_text(answer_, row.difference, row.margin)));
+  }
+
+  static double share_at(const Setting& setting, std::size_t stop) {
+    return static_cast<double>(evaluation_steps(setting)[stop]) /
+           static_cast<double>(setting.steps());
+  }
+
+  Candidate stopped(Tuner& tuner, const Setting& setting, Candidate::Stage stage,
+                    std::size_t stop) {
+    const double whole = setting.variant().coupling == Coupling::kBoth
+                             ? trials_.full_cost(setting).seconds
+                             : tuner.seconds(setting);
+    return {share_at(setting, stop) * whole, setting, stage, stop};
+  }
+
+  // Stage 1. Returns the best setting for each time that was tried; a whole run may take `limit`.
+  std::vector<Setting> explore(Tuner& tuner, const Setting& start, double limit) {
+    const auto passes = [&](const Setting& one) { return tuner.score(one) >= bar_.target; };
+    std::vector<Setting> way;
+    const auto advance = [&](const Tuner::Fit& fit, double enough) {
+      const Setting next = tuner.tuned(way.empty() ? start : way.back(), fit, enough);
+      if (next.length > 0) way.push_back(next);
+      report(*start.method, tuner);
+      return next.length > 0;
+    };
+    if (!advance(tuner.within(std::min(limit, tuner.seconds(start)), start.length), INFINITY))
+      return way;
+    const std::int64_t longest = design_.lengths(trials_.length()).back();
+    for (double seconds = std::isinf(limit)
+                              ? std::max(answer_.reference.cost.seconds, tuner.seconds(start))
+                              : limit;
+         !passes(way.back()); seconds *= 2) {
+      const Setting before = way.back();
+      if (!advance(tuner.within(seconds), bar_.target) || seconds >= limit ||
+          (way.back() == before && before.length == longest))
+        break;
+    }
+    while (passes(way.back()) &&
+           advance(tuner.within(tuner.seconds(way.back()) / kGain), bar_.target)) {
+    }
+    return way;
+  }
+
+  // Stages 2 and 3: a best-first search. `row` has the best attempt so far, if any.
+  void select(Tuner& tuner, const std::vector<Setting>& way, double deadline, MethodAnswer& row) {
+    std::set<Candidate> queue;
+    std::set<std::pair<Setting, Candidate::Stage>> seen;
+    const auto extend = [&](const Setting& setting) {
+      const std::vector<std::int64_t> lengths = design_.lengths(trials_.length());
+      if (const auto next = std::ranges::upper_bound(lengths, setting.length);
+          next != lengths.end())
+        queue.insert({earliest_share_ * tuner.seconds(setting.with_length(*next)),
+                      setting.with_length(*next), Candidate::kUntried});
+    };
+    const auto add = [&](const Setting& setting) {
+      if (tuner.score(setting) < bar_.near_miss) return false;
+      const std::size_t last = evaluation_steps(setting).size() - 1;
+      queue.insert(stopped(tuner, setting, Candidate::kOneSeed,
+                           stop_of(tuner, setting, {design_.base.seed}).value_or(last)));
+      return true;
+    };
+    for (const Setting& setting : way)
+      if (!add(setting) && setting == way.back() && !queue.empty()) extend(setting);
+    while (!queue.empty() && row.attempts < kMaxAttempts &&
+           queue.begin()->seconds < std::min(deadline, row.time_to_target() / kGain)) {
+      const Candidate next = queue.extract(queue.begin()).value();
+      if (!seen.emplace(next.setting, next.stage).second) continue;
+      if (next.stage == Candidate::kAllSeeds) {
+        keep_better(row,
+                    confirmed(next.setting, next.stop, std::min(deadline, row.time_to_target())),
+                    deadline);
+      } else if (next.stage == Candidate::kOneSeed) {
+        const Setting steady = tuner.steadied(next.setting);
+        if (const auto stop = stop_of(tuner, steady, design_.search_seeds()))
+          queue.insert(stopped(tuner, steady, Candidate::kAllSeeds, *stop));
+        extend(steady);
+      } else if (!add(next.setting)) {
+        extend(next.setting);
+      }
+      report(row.method(), tuner);
+    }
+  }
+
+  void keep_better(MethodAnswer& row, MethodAnswer attempt, double deadline) {
+    const auto rank = [&](const MethodAnswer& one) {
+      return std::pair(one.time_to_target(),
+                       one.measured ? -answer_.sign() * one.difference : INFINITY);
+    };
+    if (attempt.status == MethodStatus::kNotShown && attempt.cost.seconds < deadline)
+      undecided_.push_back(attempt);
+    attempt.attempts = ++row.attempts;
+    if (!row.measured || rank(attempt) < rank(row)) row = std::move(attempt);
+  }
+
+  // Returns the method's fastest confirmed run, or else its best attempt. It gives up on settings
+  // that would reach the target after the deadline.
+  MethodAnswer fastest_run(Tuner& tuner, MethodAnswer row, double deadline) {
+    const std::vector<Setting> way = explore(tuner, row.setting, deadline / earliest_share_);
+    if (way.empty() && !row.measured) {
+      row = {row.setting.with_length(design_.lengths(trials_.length()).front()),
+             MethodStatus::kRuledOut};
+      row.cost.seconds = trials_.least_seconds(timed_as(row.setting));
+      return row;
+    }
+    select(tuner, way, deadline, row);
+    if (row.measured || row.attempts > 0) return row;
+    // Of the settings that are likely to be confirmed, the last is the fastest.
+    const Setting best = std::ranges::max(way | std::views::reverse, {}, [&](const Setting& one) {
+      return std::min(tuner.score(one), bar_.target + answer_.tolerance / 2);
+    });
+    if (std::isinf(tuner.score(best))) return {best, MethodStatus::kDiverged};
+    keep_better(row, confirmed(best, stop_of(tuner, best, {design_.base.seed}), deadline),
+                deadline);
+    return row;
+  }
+
+  void add_row(MethodAnswer row) {
+    if (row.is_confirmed())
+      earliest_share_ = std::min(earliest_share_, share_at(row.setting, row.stop));
+    answer_.methods.push_back(std::move(row));
+  }
+
+  // The built-in DDP sets the target with the scenario's batch size.
+  void race_baseline() {
+    Tuner tuner(design_, trials_, bar_);
+    const Setting start = start_of(baseline_);
+    set_reference(tuner, tuner.tuned(start, [&](const Setting& one) {
+      return baseline_.is_built_in && one.index != start.index ? 0 : start.length;
+    }));
+    const Setting reference = answer_.reference.setting;
+    const MethodAnswer own =
+        confirmed(reference, stop_of(tuner, reference, design_.search_seeds()), 0);
+    earliest_share_ = share_at(reference, own.stop);
+    add_row(fastest_run(tuner, own, INFINITY));
+  }
+
+  void race_to_target() {
+    report(baseline_, 0);
+    std::vector<std::pair<double, const Method*>> others;  // timing finds invalid methods soon
+    for (const Method& method : design_.methods | std::views::drop(1))
+      others.emplace_back(trials_.least_seconds(timed_as(start_of(method))), &method);
+    std::ranges::sort(others);
+    race_baseline();
+    std::vector<MethodAnswer>& rows = answer_.methods;
+    const auto tie_limit = [&] {
+      return kTieFactor *
+             std::ranges::min_element(rows, {}, &MethodAnswer::time_to_target)->cost.seconds;
+    };
+    for (const auto& [seconds, method] : others) {
+      report(*method, 0);
+      Tuner tuner(design_, trials_, bar_);
+      add_row(fastest_run(tuner, {start_of(*method), MethodStatus::kNotShown},
+                          design_.options.complete ? INFINITY : tie_limit()));
+    }
+    std::ranges::stable_sort(rows, {}, [&](const MethodAnswer& row) {
+      return std::tuple(row.time_to_target(), row.status,
+                        row.measured ? -answer_.sign() * row.difference : 0);
+    });
+    award([&](const MethodAnswer& row) { return row.time_to_target() <= tie_limit(); });
+    for (const MethodAnswer& row : undecided_)
+      if (kTieFactor * row.cost.seconds < rows.front().cost.seconds)
+        note_once(fmt::format(
+            "A run of {} with {} steps takes only {} s, but {} fresh seeds didn't show whether it "
+            "reaches the target ({}).",
+            row.method().name, row.steps(), cell_text(row.cost.seconds),
+            row.measured->values.size(), difference_text(answer_, row.difference, row.margin)));
   }
 
   void award(const auto& is_first) {
@@ -303,15 +399,18 @@ class MethodSearch {
                         : cost.bytes / static_cast<double>(design_.traffic->count);
   }
 
-  // Returns the most steps that fit, to within 0.5 %; 0 if none do, and nothing if over `most` do.
-  // It scales the length by the budget's share a few times, and then bisects.
-  std::optional<std::int64_t> steps_that_fit(const Method& method, double rate) {
+  // Returns the greatest length that fits, to within 0.5 %; 0 if none does, and nothing if over
+  // `most` does. It scales the length by the budget's share a few times, and then bisects.
+  std::optional<std::int64_t> length_that_fits(const Setting& setting) {
+    if (std::isinf(trials_.least_seconds(timed_as(setting.with_length(trials_.length().steps)))))
+      return 0;
     const std::int64_t most = kMaxBudgetLength * trials_.length().steps;
-    const auto least = static_cast<std::int64_t>(4 * method.scenario.phase.size() + 1);
+    const auto least =
+        setting.variant().accumulation * (4 * std::ssize(setting.variant().scenario.phase) + 1);
     std::int64_t fits = least - 1, exceeds = most + 1,
                  steps = std::max(least, trials_.length().steps);
     for (int round = 0; exceeds - fits > std::max<std::int64_t>(1, fits / 200); ++round) {
-      const double share = budget_share(trials_.full_cost(method, steps, rate));
+      const double share = budget_share(trials_.full_cost(timed_as(setting.with_length(steps))));
       (share <= 1 ? fits : exceeds) = steps;
       const double scaled = static_cast<double>(steps) / share * (share <= 1 ? 1.002 : 0.998);
       const double guess = round < 4 || exceeds > most
@@ -323,49 +422,59 @@ class MethodSearch {
     return fits < least ? 0 : fits;
   }
 
-  // If the cost depends on the training, the length is fitted again at the tuned rate.
-  std::optional<std::int64_t> budget_length(const Method& method) {
-    auto steps = steps_that_fit(method, method.scenario.optimizer.learning_rate.peak);
-    if (method.coupling == Coupling::kBoth && steps > 0)
-      steps = steps_that_fit(method, climb(method, *steps).rate);
-    if (steps) return steps;
-    const std::string cause =
-        fmt::format("gives {} over {} times the scenario's length", method.name, kMaxBudgetLength);
-    if (!method.is_built_in || &method == &baseline_)
-      design_.options.reject(design_.time ? "time" : "traffic", cause,
-                             "expected a smaller budget, or a longer scenario if you mean it");
-    note_once(fmt::format("The budget {}, so that method wasn't tried.", cause));
-    return std::nullopt;
+  // A built-in method doesn't get a length beyond the limit.
+  std::int64_t budget_length(const Setting& setting) {
+    if (const auto length = length_that_fits(setting)) return *length;
+    const Method& method = *setting.method;
+    if (method.is_built_in && (&method != &baseline_ || setting.index > 0)) return 0;
+    design_.options.reject(
+        design_.time ? "time" : "traffic",
+        fmt::format("gives {} over {} times the scenario's length", method.name, kMaxBudgetLength),
+        "expected a smaller budget, or a longer scenario if you mean it");
   }
 
-  void compare_on_budget(const std::vector<const Method*>& others) {
-    std::vector<std::pair<const Method*, std::int64_t>> lengths = {
-        {&baseline_, budget_length(baseline_).value_or(0)}};
-    if (lengths.front().second == 0)
-      design_.options.reject(design_.time ? "time" : "traffic",
-                             "is too small for any run of the baseline " + baseline_.name,
-                             "expected a larger budget, or another baseline");
-    for (const Method* method : others)
-      if (const auto steps = budget_length(*method)) lengths.emplace_back(method, *steps);
-    set_reference(lengths.front().second);
+  // If the cost depends on the rate, the length is fitted again at the tuned one.
+  Setting best_on_budget(Tuner& tuner, const Method& method) {
+    const Tuner::Fit fit = [&](const Setting& setting) { return budget_length(setting); };
+    report(method, 0);
+    const Setting best = tuner.tuned(start_of(method), fit);
+    return best.length == 0 || fit(best) == best.length ? best : tuner.tuned(best, fit);
+  }
+
+  void compare_on_budget() {
+    for (const Method& method : design_.methods) budget_length(start_of(method));  // it may reject
     std::map<std::string, double> score;
-    for (const auto& [method, steps] : lengths) {
-      MethodAnswer& row = answer_.methods.emplace_back(MethodAnswer{method});
-      const TunedRate tuned = steps == 0 ? TunedRate{0, {-INFINITY}}
-                              : method == &baseline_
-                                  ? reference_
-                                  : with_all_seeds(*method, steps, climb(*method, steps));
-      if (std::isfinite(mean_of(tuned.scores))) test(row, steps, tuned);
-      if (!std::isfinite(row.value))
-        row = {method, steps == 0 ? MethodStatus::kTooCostly : MethodStatus::kDiverged};
-      else if (const double share = budget_share(row.measured->cost); share > 1.02)
+    for (const Method& method : design_.methods) {
+      Tuner tuner(design_, trials_, bar_);
+      Setting best = best_on_budget(tuner, method);
+      if (&method == &baseline_ && best.length == 0)
+        design_.options.reject(design_.time ? "time" : "traffic",
+                               "is too small for any run of the baseline " + baseline_.name,
+                               "expected a larger budget, or another baseline");
+      if (&method == &baseline_) set_reference(tuner, best);
+      if (best.length == 0 && !length_that_fits(best)) {
+        note_once(fmt::format(
+            "The budget gives {} over {} times the scenario's length, so that method wasn't tried.",
+            method.name, kMaxBudgetLength));
+        continue;
+      }
+      MethodAnswer row{best, best.length == 0 ? MethodStatus::kTooCostly : MethodStatus::kDiverged};
+      double total = -INFINITY;
+      if (best.length > 0) {
+        best = &method == &baseline_ ? answer_.reference.setting : tuner.steadied(best);
+        total = 0;
+        for (const Series& one : tuner.scores(best, design_.search_seeds())) total += one.back();
+      }
+      if (std::isfinite(total)) row = whole_run(best);
+      if (const double share = budget_share(row.cost); share > 1.02)
         note_once(fmt::format(
             "The cost of {} depends on its training, and came to {:.2f} times the budget.",
-            method->name, share));
-      score[method->name] = row.measured ? mean_of(tuned.scores) : -INFINITY;
+            method.name, share));
+      score[method.name] = row.measured ? total : -INFINITY;
+      answer_.methods.push_back(std::move(row));
     }
     award_by_accuracy(*std::ranges::max_element(
-        answer_.methods, {}, [&](const MethodAnswer& row) { return score[row.method->name]; }));
+        answer_.methods, {}, [&](const MethodAnswer& row) { return score[row.method().name]; }));
   }
 
   // A method is behind if it is harmful against the leader, or against one that has proved better.
@@ -376,9 +485,9 @@ class MethodSearch {
     };
     std::ranges::stable_sort(rows, std::greater(), merit);
     const auto loses_to = [&](const MethodAnswer& row, const MethodAnswer& other) {
-      const auto effects = analysis::paired_effects(
-          {gains_over(other.measured->values, row.measured->values, answer_.sign())});
-      return verdict_of(effects.front(), answer_.tolerance) == analysis::Verdict::kHarmful;
+      const Effect effect =
+          effect_over(other.measured->at(other.stop), row.measured->at(row.stop), answer_.sign());
+      return verdict_of(effect, answer_.tolerance) == analysis::Verdict::kHarmful;
     };
     award([&](const MethodAnswer& row) {
       return row.measured && !loses_to(row, leader) && !loses_to(row, rows.front());
@@ -386,22 +495,27 @@ class MethodSearch {
     // Among ties, the search's leader comes first, since choosing by the fresh seeds would bias
     // them.
     std::ranges::stable_sort(rows, {}, [&](const MethodAnswer& row) {
-      return std::pair(row.status, row.status == MethodStatus::kTie && row.method != leader.method);
+      return std::pair(row.status,
+                       row.status == MethodStatus::kTie && row.setting != leader.setting);
     });
   }
 
   const ComparisonDesign& design_;
   Trials& trials_;
+  const SearchProgress& progress_;
   const Method& baseline_;
-  TunedRate reference_;
-  std::map<std::string, MethodAnswer> undecided_;  ///< each method's first such attempt
+  Numbers reference_scores_, reference_values_;  ///< final, by seed of the search and by fresh seed
+  Bar bar_;
+  double earliest_share_ = 1;  ///< of its steps, after which a confirmed run has ended
+  std::vector<MethodAnswer> undecided_;
   ComparisonAnswer answer_;
 };
 
 }  // namespace
 
 const MethodAnswer& ComparisonAnswer::baseline() const {
-  return *std::ranges::find(methods, reference.method, &MethodAnswer::method);
+  return *std::ranges::find(methods, reference.setting.method,
+                            [](const MethodAnswer& row) { return row.setting.method; });
 }
 
 SearchEffort usual_effort(const ComparisonDesign& design) {
@@ -413,11 +527,17 @@ SearchEffort usual_effort(const ComparisonDesign& design) {
   const auto given = std::ranges::find(lengths, 1.0);
   const double shorter = design.has_budget() || given == lengths.begin() ? 0 : *(given - 1);
   const double least = rates * (1 + shorter) + static_cast<double>(3 * design.options.seeds - 1);
-  return {methods, least, least * static_cast<double>(methods)};
+  const auto is_tuned = [](const Method& one) {
+    return one.is_built_in || one.variants.size() > 1;
+  };
+  const auto tuned = static_cast<double>(std::ranges::count_if(design.methods, is_tuned) +
+                                         (design.options.defaults ? 4 : 0));
+  return {methods, least, least * static_cast<double>(methods) + kTuningBudget * tuned};
 }
 
-ComparisonAnswer search_methods(const ComparisonDesign& design, Trials& trials) {
-  return MethodSearch(design, trials).answer();
+ComparisonAnswer search_methods(const ComparisonDesign& design, Trials& trials,
+                                const SearchProgress& progress) {
+  return MethodSearch(design, trials, progress).answer();
 }
 
 }  // namespace consim::run

@@ -3,28 +3,32 @@
 //   ComparisonTrials trials(design, folder, execute);
 //   const ComparisonAnswer answer = search_methods(design, trials);
 //
-// Tuning is the same for every method and length. From the baseline's best rate, it climbs the grid
-// of rates with one seed, on validation samples, until both neighbors are worse. All seeds then
-// choose between that rate and the next lower one, if it is close. A length
-// above the given one starts from the method's own best rate there.
+// The target is the tuned baseline's final score at the given length, minus the tolerance. A run's
+// time to the target ends at the evaluation from which it stays there. The baseline looks for its
+// own fastest run first, and the others follow from the quickest per step, in three stages:
 //
-// Without a budget, the target is the tuned baseline at the given length, minus the tolerance. The
-// baseline looks for its own shortest run first, and the others follow from the quickest per step.
-// Each gets only the lengths at which it would beat or tie the best so far, and walks up or down
-// from the given length. A length passes if the mean difference over the search's seeds, less its
-// standard error, is within the tolerance. Fresh seeds must then show that it is harmless on the
-// test samples (analysis/verdict.h); if they don't, the next length gets an attempt. The search
-// assumes that longer runs aren't less accurate.
+// 1. One seed tunes the method (tuner.h) at the given length, and if it misses the target, with as
+//    much time as could still win. While it meets the target, it gets less time, and is tuned again.
+// 2. The settings on that way and their longer runs get all seeds of the search, from the fastest.
+//    One passes if its mean difference, less the standard error, is within the tolerance.
+// 3. Fresh seeds must show on the test samples that it is harmless (analysis/verdict.h). They test
+//    the evaluations from the last one back to the search's choice, and stop at the first failure.
+//    That is a fixed-sequence test, so all of them together err in at most 2.5 %. An undecided run
+//    that could win gets twice as many seeds, once.
 //
-// With a budget, each method gets the most steps that fit. The search's seeds choose a leader, and
+// A method without such a run is measured at its best setting, so every row describes real runs.
+// The search assumes that longer runs aren't less accurate.
+//
+// With a budget, each variant gets the most steps that fit. The search's seeds choose a leader, and
 // the fresh seeds decide which of the others are worse by more than the tolerance.
 //
 // The answer depends on the results alone, not on which of them the folder had before.
-// Errors: those of trials.h, and InputError if the baseline doesn't train.
+// Errors: those of the trials, and InputError if the baseline doesn't train.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -40,27 +44,37 @@ inline constexpr double kTieFactor = 1.1;
 enum class MethodStatus : std::uint8_t {
   kWinner,
   kTie,       ///< with at least one other, for the first place
-  kBehind,    ///< it was measured, and is slower or less accurate
-  kRuledOut,  ///< it can't reach the target in time to win
-  kMissed,    ///< it misses the target even at the greatest length
-  kDiverged,  ///< with a budget: at every rate, or with a fresh seed
+  kBehind,    ///< it reaches the target later, or on a budget is less accurate
+  kNotShown,  ///< its interval contains the target
+  kMissed,    ///< its interval is below the target
+  kRuledOut,  ///< it wasn't trained, since its shortest run takes too long
+  kDiverged,  ///< at every rate, or with a fresh seed
   kTooCostly  ///< with a budget: its shortest run doesn't fit
 };
 
 struct MethodAnswer {
-  const Method* method = nullptr;  ///< one of the design's
+  Setting setting;  ///< of one of the design's methods
   MethodStatus status = MethodStatus::kBehind;
   std::optional<Measured> measured = {};
-  double value = results::kNone;  ///< the mean over the fresh seeds
-  /// That value minus the reference's, and half the width of its 95 % interval.
+  std::size_t stop = 0;                             ///< the evaluation at which the run ends
+  RunCost cost = {results::kNone, results::kNone};  ///< until then
+  double value = results::kNone;                    ///< the mean over the fresh seeds
+  /// The mean difference to the reference's runs with the same seeds, and half the width of its 95
+  /// % interval.
   double difference = results::kNone, margin = results::kNone;
-  double least_seconds = results::kNone;  ///< if it is ruled out, the time of the next length
-  bool is_rate_at_edge = false, is_shortest_length = false;
-  int attempts = 0;  ///< lengths that were tested with fresh seeds
+  int attempts = 0;  ///< settings that were tested with fresh seeds
+
+  const Method& method() const { return *setting.method; }
+  bool is_confirmed() const { return status <= MethodStatus::kBehind; }
+  /// Returns the steps until the run ends.
+  std::int64_t steps() const {
+    return measured ? evaluation_steps(setting)[stop] : setting.steps();
+  }
+  double time_to_target() const { return is_confirmed() ? cost.seconds : INFINITY; }
 };
 
 struct ComparisonAnswer : Criterion {
-  /// The baseline at the given length, or on the budget.
+  /// The baseline at the end of the given length, or on the budget.
   MethodAnswer reference = {};
   std::vector<MethodAnswer> methods = {};  ///< from the best to the worst
   std::vector<std::string> notes = {};     ///< sentences
@@ -68,14 +82,18 @@ struct ComparisonAnswer : Criterion {
   const MethodAnswer& baseline() const;
 };
 
+/// Receives the estimated share of the search that is done, and a phrase with the best so far.
+using SearchProgress = std::function<void(double fraction, const std::string& state)>;
+
 /// Searches the methods that `design` lists; see with_all_methods().
-ComparisonAnswer search_methods(const ComparisonDesign& design, Trials& trials);
+ComparisonAnswer search_methods(const ComparisonDesign& design, Trials& trials,
+                                const SearchProgress& progress = {});
 
 /// The cost of a search, in trainings of the scenario's length.
 struct SearchEffort {
   std::size_t methods = 0;  ///< with all built-in ones that may be tried
   double least = 0;         ///< of the baseline alone, if its rate is already the best
-  double usual = 0;         ///< if every method costs as much
+  double usual = 0;  ///< if every method costs as much, besides the budget for its hyperparameters
 };
 SearchEffort usual_effort(const ComparisonDesign& design);
 

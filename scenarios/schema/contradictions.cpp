@@ -347,6 +347,11 @@ class Contradictions : private Inspection {
         sound({"run.evaluate_every_epochs", "run.evaluate_every_steps"}))
       add("run.stop_when", "can't stop the run early, since only its end is evaluated",
           "expected run.evaluate_every_epochs >= 1, or run.evaluate_every_steps");
+    if (const auto steps = run.stop_when.steps;
+        steps && !run.timing_only && sound({"run.evaluate_every_steps"}) &&
+        (!run.evaluate_every_steps || *steps % *run.evaluate_every_steps != 0))
+      add("run.stop_when.steps", fmt::format("found {}, where the run isn't evaluated", *steps),
+          "expected a multiple of run.evaluate_every_steps");
     const bool has_bound = run.stop_when.at_least || run.stop_when.at_most;
     if (run.stop_when.metric.has_value() != has_bound)
       add("run.stop_when",

@@ -51,12 +51,14 @@ void RunRecorder::stop(std::int64_t done, bool is_measured, const std::string& r
 // An evaluation checks the budget together with its scores.
 void RunRecorder::check_budget(const sim::StepEnd& end) {
   if (early_end_.steps > 0 || (swarm_ && config_.plan.evaluated(end.step))) return;
-  stop(std::int64_t{end.step} + 1, swarm_ == nullptr,
-       config_.stop_when.reached({.simulated_time = end.time, .bytes_sent = end.bytes_sent}));
+  const std::int64_t done = std::int64_t{end.step} + 1;
+  stop(done, swarm_ == nullptr,
+       config_.stop_when.reached(
+           {.simulated_time = end.time, .bytes_sent = end.bytes_sent, .steps = done}));
 }
 
 bool RunRecorder::on_step_end(const sim::StepEnd& end) {
-  if (config_.stop_when.has_budget()) check_budget(end);
+  if (config_.stop_when.has_budget() || config_.stop_when.steps) check_budget(end);
   if (swarm_ && config_.plan.evaluated_locally(end.step)) sink_.flush();
   const std::int64_t done = std::int64_t{end.step} + 1;
   checkpoint_due_ = config_.checkpoint_every > 0 && done % config_.checkpoint_every == 0 &&
@@ -163,7 +165,8 @@ void RunRecorder::use(const sim::StepEnd& end, const results::EvaluationRow& sco
                                  .train_loss = scores.train_loss,
                                  .simulated_time = end.time,
                                  .bytes_sent = end.bytes_sent,
-                                 .metric = metric ? swarm_->metrics().test.at(k) : results::kNone});
+                                 .metric = metric ? swarm_->metrics().test.at(k) : results::kNone,
+                                 .steps = state_.steps_done});
   stop(state_.steps_done, true, reached.empty() ? requested_ : reached);
 }
 

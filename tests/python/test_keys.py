@@ -65,6 +65,7 @@ EXCEPTIONS = {
     r"algorithm\[given\](\.name|\.identity|\.rule_period|\.servers)?": "consim.run fills them in from rule=",
     r"optimizer\[given\].*|workload.*\.partition\[given\]": "consim.run sets them from its arguments",
     r"run\.stop_when\.(metric|at_least|at_most)": "they need metrics=; see test_callbacks.py",
+    r"run\.stop_when\.steps": "it needs run.evaluate_every_steps; see test_compare_command.py of apps",
     r"algorithm\[library\].*": "it needs a compiled algorithm, whose keys are its own",
     r"algorithm\[(dpa|gossip_pga|streaming_diloco|given)\]\.(local_epochs|drop_last)|algorithm\[slowmo\]\.drop_last": (
         "they are rejected if nodes communicate within a round; see test_rounds.py"

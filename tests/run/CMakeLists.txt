@@ -2,6 +2,7 @@ consim_add_test(run SOURCES problems.cpp stored_results.cpp plan.cpp
   LINK consim::run consim::models)
 consim_add_test(schedule SOURCES schedule.cpp gpu_assignment.cpp cluster_keys.cpp
   LINK consim::experiments consim::models)
+consim_add_test(method_search SOURCES method_search.cpp LINK consim::experiments consim::models)
 
 if(CONSIM_TORCH)
   consim_add_test(execution SOURCES execution.cpp LINK consim::run consim::models LABELS training)

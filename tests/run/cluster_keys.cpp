@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/files.h"
-#include "run/compare/design.h"
+#include "run/compare/method.h"
 #include "run/execute.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/schema/scenario_schema.h"

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import sys
+import time
 from typing import Any
+
+_LOG_SECONDS = 60
 
 
 class Bar(contextlib.AbstractContextManager["Bar"]):
@@ -30,3 +33,23 @@ class Bar(contextlib.AbstractContextManager["Bar"]):
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+class Headline(contextlib.AbstractContextManager["Headline"]):
+    """Shows the progress of a job of many sweeps as one bar. A log gets a line at most once a minute instead."""
+
+    def __init__(self, wanted: bool, title: str) -> None:
+        self._bar = Bar(wanted, desc=title, leave=False, miniters=0, bar_format="{l_bar}{bar:20}| {elapsed}{postfix}")
+        self._wanted, self._title, self._logged = wanted, title, time.monotonic()
+
+    def show(self, fraction: float, state: str) -> None:
+        if self._bar.show:
+            if self._bar.bar is not None:
+                self._bar.bar.set_postfix_str(state, refresh=False)
+            self._bar.show(round(1000 * fraction), 1000)
+        elif self._wanted and time.monotonic() - self._logged >= _LOG_SECONDS:
+            self._logged = time.monotonic()
+            sys.stderr.write(f"consim.{self._title}: {100 * fraction:.0f} %, {state}\n")
+
+    def __exit__(self, *_: object) -> None:
+        self._bar.close()

@@ -19,6 +19,7 @@ std::string StopWhen::reached(const Reached& now) const {
     return fmt::format("bytes_sent is {}", now.bytes_sent);
   if (metric && ((at_least && now.metric >= *at_least) || (at_most && now.metric <= *at_most)))
     return fmt::format("test_{} is {:.6g}", *metric, now.metric);
+  if (now.steps == steps) return fmt::format("steps is {}", now.steps);
   return {};
 }
 
@@ -45,7 +46,11 @@ description::Format<StopWhen> StopWhen::format() {
       .add(&StopWhen::at_least, optional(number({}), absent),
            {.name = "at_least", .doc = "stop when `metric` is at least this value"})
       .add(&StopWhen::at_most, optional(number({}), absent),
-           {.name = "at_most", .doc = "stop when `metric` is at most this value"});
+           {.name = "at_most", .doc = "stop when `metric` is at most this value"})
+      .add(&StopWhen::steps, optional(integer<std::int64_t>(1, 4294967295), absent),
+           {.name = "steps",
+            .doc = "stop at the evaluation after this many steps, even within a round, without "
+                   "shortening the learning rate schedule; a multiple of `evaluate_every_steps`"});
   return table(fields);
 }
 

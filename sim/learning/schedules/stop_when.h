@@ -1,7 +1,8 @@
 // Early stopping: StopWhen ends a run as soon as one of its conditions is met.
 //
 // Time and traffic are checked in every step, and the other conditions in every evaluation but that
-// of the initial model. The last step ends its round and is evaluated (run/early_end.h).
+// of the initial model. The last step is evaluated, and ends its round (run/early_end.h), except
+// that `steps` leaves the run exactly as a longer one is at that evaluation.
 //
 //   const StopWhen stop{.test_accuracy = 0.9};
 //   stop.reached({.test_accuracy = 0.912}) == "test_accuracy is 0.912";
@@ -26,6 +27,7 @@ struct Reached {
   base::Time simulated_time = {};
   std::int64_t bytes_sent = 0;   ///< total over all nodes
   double metric = kNotMeasured;  ///< the custom metric that StopWhen::metric names
+  std::int64_t steps = 0;
 };
 
 struct StopWhen {
@@ -36,6 +38,7 @@ struct StopWhen {
   std::optional<base::Bytes> bytes_sent = {};
   std::optional<std::string> metric = {};  ///< a custom metric, with one or both of these bounds
   std::optional<double> at_least = {}, at_most = {};
+  std::optional<std::int64_t> steps = {};
   bool operator==(const StopWhen&) const = default;
 
   bool has_budget() const { return simulated_time || bytes_sent; }

@@ -1,9 +1,11 @@
-#include "run/compare/trials.h"
+#include "run/compare/stored_trials.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
+#include <ranges>
 #include <utility>
 #include <variant>
 
@@ -15,7 +17,6 @@
 #include "base/option_names.h"
 #include "run/answers/answer_files.h"
 #include "run/assembly/assemble.h"
-#include "run/inputs/stored_run.h"
 #include "run/result_header.h"
 #include "run/timing/retiming.h"
 #include "scenarios/loading/load.h"
@@ -30,7 +31,7 @@ namespace fs = std::filesystem;
 using results::ResultFile;
 using scenarios::Scenario;
 
-constexpr std::int64_t kCurvePoints = 10;
+constexpr std::int64_t kTrainSamplesEvaluated = 2000;
 constexpr std::int64_t kMaxValidationSamples = 5000;
 constexpr double kBytesPerParameter = 32;  // of each node: its model, optimizer and messages
 constexpr double kFlopsPerWorker = 2e7;    // of a gradient; with fewer, workers wait for each other
@@ -43,7 +44,7 @@ std::string short_hash(const std::string& text) {
 
 // The name of a point with axes isn't one for an arm, and it may be too long.
 std::string file_prefix(const std::string& name) {
-  constexpr std::size_t kLongest = 22;
+  constexpr std::size_t kLongest = 20;
   if (name.size() <= kLongest && scenarios::is_arm_name(name)) return name;
   return scenarios::value_label({name, {}}).substr(0, kLongest - 9) + "-" + short_hash(name);
 }
@@ -66,9 +67,9 @@ description::Table take_common(std::vector<description::Table>& documents) {
 
 // It only saves timing-only runs in the search. The answer's times have all fresh seeds.
 // A step time is random by its value, not by its key.
-bool has_random_times(const Method& method) {
-  const scenarios::ClusterConfig& cluster = method.scenario.cluster;
-  return method.coupling != Coupling::kNone || draws_graphs(method.scenario) ||
+bool has_random_times(const Variant& variant) {
+  const scenarios::ClusterConfig& cluster = variant.scenario.cluster;
+  return variant.coupling != Coupling::kNone || draws_graphs(variant.scenario) ||
          changes_key(cluster, description::Affects::kRandomTime) ||
          (cluster.step_time && !std::holds_alternative<sim::Constant>(cluster.step_time->spread));
 }
@@ -78,10 +79,10 @@ std::string rate_label(double rate) {
   return whole == rounded ? whole : rounded + "-" + short_hash(whole);
 }
 
-// By default, it reads all that the answer needs.
-ResultFile read_trial(const fs::path& path,
-                      results::Groups groups = {"cluster", "evaluations", "node_evaluations",
-                                                "phases", "steps", "work"}) {
+const results::Groups kAnswerGroups = {"cluster", "evaluations", "node_evaluations",
+                                       "phases",  "steps",       "work"};
+
+ResultFile read_trial(const fs::path& path, results::Groups groups = kAnswerGroups) {
   const auto refuse = [&](const std::string& what) {
     base::refuse_file(path.string(), what + ", so the methods can't be compared",
                       "remove that method, or the cause, and then repeat the call with " +
@@ -95,22 +96,6 @@ ResultFile read_trial(const fs::path& path,
     refuse(fmt::format("this run has ended early ({})",
                        reason.empty() ? status_text(file.summary) : reason));
   return file;
-}
-
-// Whether the folder has this training, with any seed, as a run that recorded every step.
-bool has_all_steps(const fs::path& path) {
-  const std::string name = path.filename(), arm = name.substr(0, name.rfind('=') + 1);
-  std::error_code absent;
-  for (const fs::path& other : fs::directory_iterator(path.parent_path(), absent))
-    if (other.extension() == ".h5" && other.filename().string().starts_with(arm))
-      return StoredRun(results::read_description(other)).scenario().run.record_every_steps == 1;
-  return false;
-}
-
-std::vector<TrialRun> timed_with(const Method& method, std::int64_t steps,
-                                 const std::vector<std::uint64_t>& seeds) {
-  const double rate = method.scenario.optimizer.learning_rate.peak;
-  return trial_runs(method, TrialKind::kTiming, steps, {rate}, seeds);
 }
 
 RunCost cost_of(const ResultFile& file) {
@@ -145,35 +130,54 @@ bool ends_together(const Scenario& scenario) {
          });
 }
 
-bool ends_apart(const ResultFile& training) {
-  return quantity_of(training, analysis::parse_quantity(analysis::kTimeWithAverage)) >
-         quantity_of(training, analysis::parse_quantity("evaluations/simulated_time"));
+// Returns the course's value at a step, or NaN.
+double value_at(const analysis::Course& course, std::int64_t step) {
+  const auto found = std::ranges::find(course.steps, step);
+  return found == course.steps.end()
+             ? results::kNone
+             : course.values[static_cast<std::size_t>(found - course.steps.begin())];
 }
 
-// Adds one seed's share of the curve, without the untrained model. `timing` may be the training.
-void add_to_curve(Measured& measured, const analysis::Course& course, const ResultFile& timing,
-                  double last_seconds, double share) {
-  const std::size_t first = !course.steps.empty() && course.steps.front() == 0 ? 1 : 0;
-  const std::size_t points = course.steps.size() - first;
-  measured.curve_seconds.resize(points);
-  measured.curve_values.resize(points);
-  for (std::size_t i = 0; i < points; ++i) {
-    const auto row = std::ranges::lower_bound(timing.steps, course.steps[first + i], {},
-                                              &results::StepRow::step);
-    const bool is_last = i + 1 == points || row == timing.steps.end();
-    measured.curve_seconds[i] += share * (is_last ? last_seconds : row->simulated_time);
-    measured.curve_values[i] += share * course.values[first + i];
+// Returns the cost of stopping at each evaluation. `timing` may be the training.
+std::vector<RunCost> costs_of(const Setting& setting, const Scenario& timed,
+                              const ResultFile& training, const ResultFile& timing) {
+  const auto course = [](const ResultFile& file, std::string_view name) {
+    return course_of(file, analysis::parse_quantity(name));
+  };
+  const analysis::Course seconds = course(timing, "steps/simulated_time"),
+                         bytes = course(timing, "steps/bytes_sent"),
+                         averaged = course(training, analysis::kTimeWithAverage),
+                         evaluated = course(training, "evaluations/simulated_time");
+  std::optional<RunCost> average;
+  std::vector<RunCost> costs;
+  for (const std::int64_t step : evaluation_steps(setting)) {
+    RunCost& cost = costs.emplace_back(
+        step == setting.steps() ? cost_of(timing)
+                                : RunCost{value_at(seconds, step), value_at(bytes, step)});
+    if (value_at(averaged, step) > value_at(evaluated, step))
+      cost.add(average ? *average : average.emplace(average_cost(timed, timing)));
   }
+  return costs;
+}
+
+// The time of an average is linear in its size, roughly.
+Overheads overheads_of(sim::Cluster cluster, double step_seconds, double waiting) {
+  const auto steps = [&] {
+    return static_cast<double>(average_nanoseconds(cluster)) / 1e9 / step_seconds;
+  };
+  const double whole = std::max(0.0, steps());
+  cluster.message_size.count = std::max<std::int64_t>(1, cluster.message_size.count / 4);
+  const double transfer = std::clamp((whole - steps()) * 4 / 3, 0.0, whole);
+  return {whole - transfer, transfer, waiting};
 }
 
 }  // namespace
 
-std::vector<TrialRun> trial_runs(const Method& method, TrialKind kind, std::int64_t steps,
-                                 const std::vector<double>& rates,
-                                 const std::vector<std::uint64_t>& seeds) {
+std::vector<TrialRun> trial_runs(const std::vector<Setting>& settings, TrialKind kind,
+                                 const Seeds& seeds) {
   std::vector<TrialRun> runs;
-  for (const double rate : rates)
-    for (const std::uint64_t seed : seeds) runs.push_back({&method, kind, steps, rate, seed});
+  for (const Setting& setting : settings)
+    for (const std::uint64_t seed : seeds) runs.push_back({setting, kind, seed});
   return runs;
 }
 
@@ -185,12 +189,14 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
                       ("cluster-" + short_hash(scenarios::value_of(design.base, "cluster")))),
       execute_(std::move(execute)) {
   Method plain = design.methods.front();
-  if (plain.coupling == Coupling::kBoth) {  // its control can't be timed
-    plain.scenario.algorithm.control = {};
-    for (scenarios::Phase& phase : plain.scenario.phase)
+  Variant& first = plain.variants[plain.first_variant()];
+  if (first.coupling == Coupling::kBoth) {  // its control can't be timed
+    first.scenario.algorithm.control = {};
+    for (scenarios::Phase& phase : first.scenario.phase)
       if (phase.algorithm) phase.algorithm->control = {};
   }
-  const ResultFile file = read_trial(run(timed_with(plain, 0, {design.base.seed})).front());
+  const ResultFile file = read_trial(
+      run({{{&plain, plain.first_variant()}, TrialKind::kTiming, design.base.seed}}).front());
   const auto steps = static_cast<double>(file.summary.totals.steps_done);
   length_ = {file.summary.totals.steps_done,
              static_cast<double>(file.steps.back().step) / file.steps.back().epoch};
@@ -198,8 +204,9 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
   if (const std::vector<double>& factors = file.cluster.batch_factors.all; !factors.empty())
     step_seconds_ *=
         std::ranges::fold_left(factors, 0.0, std::plus()) / static_cast<double>(factors.size());
-  ratio_ = file.summary.totals.simulated_seconds / (steps * step_seconds_) - 1;
-  collective_ = collective_of(plain.scenario, file);
+  overheads_ = overheads_of(recorded_cluster(first.scenario, file), step_seconds_,
+                            file.summary.totals.simulated_seconds / (steps * step_seconds_) - 1);
+  collective_ = collective_of(first.scenario, file);
   if (const auto* workload = std::get_if<scenarios::NetworkWorkload>(&design.base.workload)) {
     const std::int64_t samples =
         std::llround(length_.steps_per_epoch) * workload->batch_size * clients(design.base);
@@ -216,31 +223,39 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
 }
 
 Scenario ComparisonTrials::scenario_for(const TrialRun& trial) const {
-  const auto& [method, kind, steps, rate, seed] = trial;
-  Scenario scenario = steps == 0 ? method->scenario : stretched(*method, length_, steps, rate);
-  scenario.name = method->name;
+  const auto& [setting, kind, seed, collective] = trial;
+  const Variant& variant = setting.variant();
+  Scenario scenario = setting.length == 0 ? variant.scenario : stretched(setting, length_);
+  scenario.name = setting.method->name;
   scenarios::RunConfig& run = scenario.run;
   if (kind == TrialKind::kTiming) {
     run.timing_only = true;
     scenario.output = {};
-  } else if (method->coupling == Coupling::kNone) {
+    if (collective) scenario.cluster.network.collective = *collective;
+  } else if (variant.coupling == Coupling::kNone) {
     scenario.cluster = any_cluster(scenario.cluster);
   }
-  if (steps == 0) return scenario;
-  if (auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload))
+  if (setting.length == 0) return scenario;
+  auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
+  if (workload != nullptr)
     workload->validation_samples = kind == TrialKind::kSearch ? validation_samples_ : 0;
-  const std::int64_t interval = (steps + kCurvePoints - 1) / kCurvePoints;
+  const std::int64_t interval = evaluation_steps(setting).front();
   run.record_every_steps = kind == TrialKind::kTiming ? interval : 1;
   if (kind == TrialKind::kTiming) return scenario;
   run.evaluate_every_epochs = 0;
-  run.evaluate_every_steps = kind == TrialKind::kTest ? interval : steps;
-  if (const std::string& metric = design_.options.metric;
-      metric.empty() ||
-      measure_of(analysis::parse_quantity(metric)).samples != results::Samples::kLocalTest)
-    run.evaluate_local_models = sim::LocalModels::kNever;
+  run.evaluate_every_steps = interval;
+  const std::string& metric = design_.options.metric;
+  const results::Samples samples = metric.empty()
+                                       ? results::Samples::kTest
+                                       : measure_of(analysis::parse_quantity(metric)).samples;
+  run.evaluate_local_models = samples == results::Samples::kLocalTest ? sim::LocalModels::kAlways
+                                                                      : sim::LocalModels::kNever;
+  if (workload != nullptr && samples >= results::Samples::kTest &&
+      run.train_samples_evaluated == scenarios::RunConfig().train_samples_evaluated)
+    run.train_samples_evaluated = kTrainSamplesEvaluated;
   // The search reads no metrics of steps, but a control and estimates do.
-  if (kind == TrialKind::kSearch && method->coupling != Coupling::kBoth && interval > 2 &&
-      run.estimates != scenarios::Estimates::kAlways && !has_all_steps(path_of(trial))) {
+  if (kind == TrialKind::kSearch && variant.coupling != Coupling::kBoth && interval > 2 &&
+      run.estimates != scenarios::Estimates::kAlways) {
     run.record_every_steps = interval;
     run.measures_all_steps = false;
   }
@@ -248,16 +263,18 @@ Scenario ComparisonTrials::scenario_for(const TrialRun& trial) const {
 }
 
 std::string ComparisonTrials::arm_of(const TrialRun& run) const {
-  const std::string end = run.kind == TrialKind::kTiming
-                              ? "timing"
-                              : fmt::format("lr{}{}", rate_label(run.rate),
-                                            run.kind == TrialKind::kTest ? "-test" : "");
-  return fmt::format("{}-{}-{}", file_prefix(run.method->name),
-                     run.steps == 0 ? "whole" : std::to_string(run.steps), end);
+  constexpr std::array kKinds = {"timing", "search", "fresh"};
+  const Setting& setting = run.setting;
+  const std::string prefix = file_prefix(setting.variant().name);
+  if (setting.length == 0) return prefix + "-whole-timing";
+  return fmt::format(
+      "{}-{}-lr{}-{}", prefix, setting.length, rate_label(setting.rate),
+      run.collective ? name_of(*run.collective) : kKinds.at(static_cast<std::size_t>(run.kind)));
 }
 
 fs::path ComparisonTrials::path_of(const TrialRun& run) const {
-  const bool is_shared = run.kind != TrialKind::kTiming && run.method->coupling == Coupling::kNone;
+  const bool is_shared =
+      run.kind != TrialKind::kTiming && run.setting.variant().coupling == Coupling::kNone;
   return (is_shared ? folder_ / "trainings" : cluster_folder_) /
          fmt::format("{},seed={}.h5", arm_of(run), run.seed);
 }
@@ -274,12 +291,12 @@ void ComparisonTrials::execute(const std::vector<TrialRun>& runs, bool is_option
   for (const TrialRun& run : runs) {
     const std::string arm = arm_of(run);
     seeds[arm].push_back(run.seed);
-    if (!next.arms.emplace(arm, run.method).second) continue;
+    if (!next.arms.emplace(arm, run.setting.method).second) continue;
     names.push_back(arm);
     documents.push_back(few_keys(scenario_for(run)));
   }
   const std::string source =
-      (design_.file.empty() ? "" : design_.file + ": ") + runs.front().method->name;
+      (design_.file.empty() ? "" : design_.file + ": ") + runs.front().setting.method->name;
   next.sweep.base = derived_document(take_common(documents), source);
   description::Array arms;
   for (const std::string& name : names)
@@ -288,15 +305,15 @@ void ComparisonTrials::execute(const std::vector<TrialRun>& runs, bool is_option
   execute_(next);
 }
 
-std::vector<fs::path> ComparisonTrials::run(const std::vector<TrialRun>& runs) {
+std::vector<fs::path> ComparisonTrials::run(const std::vector<TrialRun>& runs, bool is_optional) {
   std::vector<fs::path> paths;
-  std::vector<TrialRun> missing;
+  std::map<fs::path, std::vector<TrialRun>> missing;  // by folder
   for (const TrialRun& run : runs) {
     const fs::path& path = paths.emplace_back(path_of(run));
-    if (!executed_.contains(path)) missing.push_back(run);
-    if (run.kind != TrialKind::kTiming) trained_steps_.emplace(path, run.steps);
+    if (!executed_.contains(path)) missing[path.parent_path()].push_back(run);
+    if (run.kind != TrialKind::kTiming) trained_steps_.emplace(path, run.setting.length);
   }
-  if (!missing.empty()) execute(missing);
+  for (const std::vector<TrialRun>& some : missing | std::views::values) execute(some, is_optional);
   executed_.insert(paths.begin(), paths.end());
   return paths;
 }
@@ -313,8 +330,9 @@ std::pair<std::size_t, double> ComparisonTrials::effort() const {
   return {trained_steps_.size(), lengths};
 }
 
-double ComparisonTrials::value_of(const ResultFile& file) {
-  if (!file.summary.is_complete()) return results::kNone;
+Series ComparisonTrials::values_of(const ResultFile& file, const Setting& setting) {
+  const std::vector<std::int64_t> steps = evaluation_steps(setting);
+  if (!file.summary.is_complete()) return Series(steps.size(), results::kNone);
   if (criterion_.metric.column.empty()) {
     const Criterion criterion = criterion_of(design_.options, &file);
     const analysis::Quantity& metric = criterion.metric;
@@ -324,107 +342,132 @@ double ComparisonTrials::value_of(const ResultFile& file) {
                              "expected the quality of the final model, such as test_accuracy");
     criterion_ = criterion;
   }
-  return quantity_of(file, criterion_.metric).value_or(results::kNone);
+  const analysis::Course course = course_of(file, criterion_.metric);
+  Series values;
+  for (const std::int64_t step : steps) values.push_back(value_at(course, step));
+  return values;
 }
 
-std::vector<TrialRun> ComparisonTrials::timing_runs(const Method& method, std::int64_t steps,
-                                                    bool is_measured) const {
-  if (is_measured ? method.coupling != Coupling::kNone : method.coupling == Coupling::kBoth)
-    return {};
-  std::vector<std::uint64_t> seeds = design_.fresh_seeds();
-  if (!is_measured && !has_random_times(method)) seeds.resize(1);
-  return timed_with(method, steps, seeds);
+std::vector<TrialRun> ComparisonTrials::timing_runs(const Setting& setting) const {
+  if (setting.variant().coupling == Coupling::kBoth) return {};
+  Seeds seeds = design_.fresh_seeds();
+  if (!has_random_times(setting.variant())) seeds.resize(1);
+  return trial_runs({setting}, TrialKind::kTiming, seeds);
 }
 
-std::vector<fs::path> ComparisonTrials::timings(const Method& method, std::int64_t steps) {
-  const auto paths = run(timing_runs(method, steps));
-  timing_notes_[method.name] = read_trial(paths.front(), {}).notes;
-  return paths;
+// The user hasn't asked for a built-in method's other candidates, so they mustn't end the
+// comparison.
+double ComparisonTrials::least_seconds(const Setting& setting) {
+  if (setting.variant().coupling == Coupling::kBoth)
+    return static_cast<double>(setting.length) * step_seconds_;
+  if (seconds_.contains(setting)) return seconds_.at(setting);
+  const Method& method = *setting.method;
+  const bool is_optional = method.is_built_in && setting.index != method.first_variant();
+  try {
+    const std::vector<fs::path> paths = run(timing_runs(setting), is_optional);
+    double sum = 0;
+    for (const fs::path& path : paths | std::views::reverse) {
+      const ResultFile file = read_trial(path, {});
+      sum += file.summary.totals.simulated_seconds;
+      timing_notes_[method.name] = file.notes;
+    }
+    return seconds_[setting] = sum / static_cast<double>(paths.size());
+  } catch (const base::InputError&) {
+    if (!is_optional) throw;
+    notes_.push_back(
+        fmt::format("{} wasn't tried with {}, since that doesn't run in this scenario.",
+                    method.name, tuned_text(setting)));
+    return seconds_[setting] = INFINITY;
+  }
 }
 
-double ComparisonTrials::least_seconds(const Method& method, std::int64_t steps) {
-  if (method.coupling == Coupling::kBoth) return static_cast<double>(steps) * step_seconds_;
-  const std::vector<fs::path> paths = timings(method, steps);
-  double sum = 0;
-  for (const fs::path& path : paths) sum += read_trial(path, {}).summary.totals.simulated_seconds;
-  return sum / static_cast<double>(paths.size());
-}
-
-RunCost ComparisonTrials::full_cost(const Method& method, std::int64_t steps, double rate) {
-  const std::vector<fs::path> paths =
-      method.coupling == Coupling::kBoth
-          ? run({{&method, TrialKind::kSearch, steps, rate, design_.base.seed}})
-          : timings(method, steps);
+RunCost ComparisonTrials::full_cost(const Setting& setting) {
+  const Scenario& scenario = setting.variant().scenario;
+  const std::vector<fs::path> paths = setting.variant().coupling == Coupling::kBoth
+                                          ? run({{setting, TrialKind::kSearch, design_.base.seed}})
+                                          : run(timing_runs(setting));
   RunCost mean;
   for (const fs::path& path : paths) {
     const ResultFile file = read_trial(path);
     // A run that has diverged stands for a whole one.
     const double share =
-        static_cast<double>(steps) / static_cast<double>(paths.size()) /
+        static_cast<double>(setting.steps()) / static_cast<double>(paths.size()) /
         static_cast<double>(std::max<std::int64_t>(1, file.summary.totals.steps_done));
     mean.add(cost_of(file), share);
-    if (!ends_together(method.scenario) && !evaluates_one_node(method.scenario))
-      mean.add(average_cost(method.scenario, file), 1 / static_cast<double>(paths.size()));
+    if (!ends_together(scenario) && !evaluates_one_node(scenario))
+      mean.add(average_cost(scenario, file), 1 / static_cast<double>(paths.size()));
   }
   return mean;
 }
 
-std::vector<double> ComparisonTrials::scores(const Method& method, std::int64_t steps,
-                                             const std::vector<double>& rates,
-                                             const std::vector<std::uint64_t>& seeds) {
-  const std::vector<TrialRun> runs = trial_runs(method, TrialKind::kSearch, steps, rates, seeds);
+std::vector<Series> ComparisonTrials::scores(const std::vector<Setting>& settings,
+                                             const Seeds& seeds) {
+  const std::vector<TrialRun> runs = trial_runs(settings, TrialKind::kSearch, seeds);
   run(runs);
-  std::vector<double> all;
-  for (const TrialRun& one : runs) all.push_back(score_of(one));
+  std::vector<Series> all;
+  for (const TrialRun& one : runs) all.push_back(scores_of(one));
   return all;
 }
 
-double ComparisonTrials::score_of(const TrialRun& run) {
+const Series& ComparisonTrials::scores_of(const TrialRun& run) {
   const fs::path path = path_of(run);
   if (scores_.contains(path)) return scores_.at(path);
   results::Groups groups =
       analysis::groups_of({design_.options.metric}).value_or(results::Groups());
   groups.insert("evaluations");
-  const double value = value_of(read_trial(path, groups));
-  return scores_[path] = std::isfinite(value) ? criterion_.sign() * value : -INFINITY;
+  Series values = values_of(read_trial(path, groups), run.setting);
+  for (double& value : values) value = std::isfinite(value) ? criterion_.sign() * value : -INFINITY;
+  return scores_[path] = std::move(values);
 }
 
-bool ComparisonTrials::stays_at_chance(const Method& method, std::int64_t steps, double rate) {
+bool ComparisonTrials::stays_at_chance(const Setting& setting) {
   return analysis::stays_at_chance(
-      read_trial(path_of({&method, TrialKind::kSearch, steps, rate, design_.base.seed})));
+      read_trial(path_of({setting, TrialKind::kSearch, design_.base.seed})));
 }
 
-Measured ComparisonTrials::measure(const Method& method, std::int64_t steps, double rate) {
-  const std::vector<std::uint64_t> seeds = design_.fresh_seeds();
-  const std::vector<fs::path> trained =
-      run(trial_runs(method, TrialKind::kTest, steps, {rate}, seeds));
+Measured ComparisonTrials::measure(const Setting& setting, const Seeds& seeds) {
+  const Variant& variant = setting.variant();
+  const bool is_shared = variant.coupling == Coupling::kNone;
+  const std::vector<fs::path> trained = run(trial_runs({setting}, TrialKind::kTest, seeds));
   const std::vector<fs::path> timed =
-      method.coupling != Coupling::kNone ? trained : run(timing_runs(method, steps, true));
-  const double share = 1 / static_cast<double>(seeds.size());
-  Measured measured{steps, rate};
+      is_shared ? run(trial_runs({setting}, TrialKind::kTiming, seeds)) : trained;
+  Measured measured{.costs = std::vector<RunCost>(evaluation_steps(setting).size())};
   for (std::size_t s = 0; s < seeds.size(); ++s) {
-    const ResultFile training = read_trial(trained[s]), timing = read_trial(timed[s]);
-    measured.values.push_back(value_of(training));
-    if (!std::isfinite(measured.values.back())) continue;
-    RunCost own = cost_of(timing);
-    if (ends_apart(training)) own.add(average_cost(method.scenario, timing));
-    measured.cost.add(own, share);
-    add_to_curve(measured, course_of(training, criterion_.metric), timing, own.seconds, share);
+    results::Groups groups = kAnswerGroups;
+    groups.merge(analysis::groups_of({design_.options.metric}).value_or(results::Groups()));
+    const ResultFile training = read_trial(trained[s], groups), timing = read_trial(timed[s]);
+    if (!std::isfinite(measured.values.emplace_back(values_of(training, setting)).back())) continue;
+    const std::vector<RunCost> costs = costs_of(setting, variant.scenario, training, timing);
+    for (std::size_t i = 0; i < costs.size(); ++i)
+      measured.costs[i].add(costs[i], 1 / static_cast<double>(seeds.size()));
     if (s > 0) continue;
-    measured.first_seconds = own.seconds;
+    for (const RunCost& cost : costs) measured.first_seconds.push_back(cost.seconds);
     measured.notes = training.notes;
-    if (method.coupling != Coupling::kNone) continue;
+    if (!is_shared) continue;
     // This training ran on another cluster.
     std::erase_if(measured.notes, [](auto& note) { return note.kind == base::NoteKind::kTimes; });
-    measured.notes.insert(measured.notes.end(), timing.notes.begin(), timing.notes.end());
+    measured.notes.append_range(timing.notes);
   }
   return measured;
 }
 
-Scenario ComparisonTrials::scenario_of(const Method& method, const Measured& measured) const {
-  Scenario scenario = scenario_for({&method, TrialKind::kTest, measured.steps, measured.rate, 0});
-  scenario.cluster = method.scenario.cluster;
+std::optional<double> ComparisonTrials::seconds_with(sim::AllReduce collective,
+                                                     const Setting& setting, std::size_t stop) try {
+  const TrialRun timing{setting, TrialKind::kTiming, design_.fresh_seeds().front(), collective};
+  const ResultFile training = read_trial(path_of({setting, TrialKind::kTest, timing.seed}));
+  return costs_of(setting, scenario_for(timing), training,
+                  read_trial(run({timing}, true).front()))[stop]
+      .seconds;
+} catch (const base::InputError&) {
+  return std::nullopt;
+}
+
+Scenario ComparisonTrials::scenario_of(const Setting& setting, std::size_t stop) const {
+  Scenario scenario = scenario_for({setting, TrialKind::kTest, 0});
+  scenario.cluster = setting.variant().scenario.cluster;
   scenario.seed = design_.fresh_seeds().front();
+  if (const std::int64_t steps = evaluation_steps(setting)[stop]; steps < setting.steps())
+    scenario.run.stop_when.steps = steps;
   return scenario;
 }
 
