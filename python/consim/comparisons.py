@@ -12,7 +12,7 @@ import functools
 import json
 import os
 import pathlib
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs, studies, sweeps
@@ -150,11 +150,12 @@ def compare(
     tables, codes = (None, {}) if arms is None else sweeps._arms(arms, given)
     for code in ({}, *codes.values()):
         _require_adjustable({**given, **code}, options)
+    options.has_fixed_schedule = callable(given["scheduler"]) and not keyword(given["scheduler"], 1)
     folder = pathlib.Path(output_dir).absolute()
     code_of = functools.partial(_code_of, given, codes, defaults)
     methods = _methods(given, tables, codes, str(folder))
     with Headline(given["progress"], "compare") as headline:
-        host = _Host(given, codes, headline.show)
+        host = _Host(given, codes, headline)
         text, found = _engine.compare(methods, options, studies.loader_batch_size(given), code_of, host)
     return Comparison(text, json.loads(found), folder)
 
@@ -192,8 +193,8 @@ def _code_of(
 class _Host:
     """The `ComparisonHost` of run/compare/comparison.h."""
 
-    def __init__(self, given: Mapping[str, Any], codes: Mapping[str, Any], progress: Callable[[float, str], None]):
-        self._given, self._codes, self.progress = given, codes, progress
+    def __init__(self, given: Mapping[str, Any], codes: Mapping[str, Any], headline: Headline) -> None:
+        self._given, self._codes, self._headline, self.progress = given, codes, headline, headline.set
         self._warn = sweeps.Warner(_engine.is_noise_of_trials)
 
     def jobs(self) -> int:
@@ -208,7 +209,7 @@ class _Host:
         code = {name: self._codes.get(arm, {}) for name, (_, arm) in arms.items()}
         roles = {name: (method, "timing" if is_timing else "training") for name, (method, _) in arms.items()}
         heard = sweeps.Warner(lambda _: True) if is_timing or is_optional else self._warn
-        stage = {**self._given, "arm_code": code, "role": roles.get, "has_headline": True}
+        stage = {**self._given, "arm_code": code, "role": roles.get, "headline": self._headline}
         with contextlib.suppress(*[_engine.InputError] * is_optional):
             done = studies.execute_stage(stage, source, heard)
             for name in sorted(done.failures.keys() - done.results.keys()):  # the others have stored their cause

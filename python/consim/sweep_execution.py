@@ -15,7 +15,7 @@ from typing import Any
 from consim import _engine, runs, sweep_devices
 from consim._executor import markers, parcel, pools, settings
 from consim._output import _notes
-from consim._output.progress import Bar
+from consim._output.progress import Bar, Headline
 from consim._output.status import Status
 from consim._resume import stored
 from consim._resume.replay import Replay
@@ -108,7 +108,8 @@ class Execution:
         self.repeats: dict[int, Callable[[], list[Note]]] = {}  # execute the pool's runs in this process instead
         self.arm_code: Mapping[str, Mapping[str, Any]] = arguments.get("arm_code") or {}
         title = "trials" if planned.is_tuning else "sweep"
-        self.bar = Bar(self.progress and not arguments.get("has_headline"), unit="run", desc=title, miniters=0, smoothing=0)
+        self.headline: Headline | None = arguments.get("headline")  # of a larger job, instead of the bar
+        self.bar = Bar(self.progress and not self.headline, unit="run", desc=title, miniters=0, smoothing=0)
         self.folder, self.marker = folder, markers.Marker(folder)
         self.all = planned.runs()
         self.total = sum(run["will_run"] for run in self.all)
@@ -210,6 +211,8 @@ class Execution:
         _open.discard(self.planned)
 
     def _show_progress(self) -> None:
+        if self.headline:
+            self.headline.show()
         if self.bar.show:
             self.bar.show(self.total - self.planned.left(), self.total)
 

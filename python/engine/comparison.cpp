@@ -82,7 +82,8 @@ void bind_comparison(nb::module_& module) {
       .def_rw("rates", &ComparisonOptions::rates)
       .def_rw("seeds", &ComparisonOptions::seeds)
       .def_rw("complete", &ComparisonOptions::complete)
-      .def_rw("defaults", &ComparisonOptions::defaults);
+      .def_rw("defaults", &ComparisonOptions::defaults)
+      .def_rw("has_fixed_schedule", &ComparisonOptions::has_fixed_schedule);
   module.def("compare", compare, "sweep"_a, "options"_a, "batch_size"_a.none(), "code_of"_a,
              "host"_a);
   module.def("is_noise_of_trials", run::is_noise_of_trials, "note"_a);

@@ -68,7 +68,7 @@ Values doublings(double least, double cost, double most) {
   return values;
 }
 
-// `make` receives a value of each grid.
+// `make` receives a value of each grid. No arm's name has spaces, as those of the variants do.
 Method tuned_over(const char* name, const char* title, const std::vector<Grid>& grids,
                   const std::function<Scenario(const Values&)>& make) {
   Method method{.name = name, .title = title, .variants = {}, .is_built_in = true};
@@ -82,7 +82,7 @@ Method tuned_over(const char* name, const char* title, const std::vector<Grid>& 
     Values values;
     for (std::size_t h = 0; h < grids.size(); ++h)
       label +=
-          fmt::format("-{}", values.emplace_back(grids[h].values[method.candidate(variant, h)]));
+          fmt::format(" {}", values.emplace_back(grids[h].values[method.candidate(variant, h)]));
     method.variants.push_back({label, make(values)});
   }
   return method;
@@ -103,7 +103,7 @@ void add_accumulation(Method& ddp, const GivenLength& given, const Overheads& ov
     const auto k = static_cast<std::int64_t>(count);
     if (k == 1) continue;
     Variant& variant = ddp.variants.emplace_back(plain);
-    variant.name += fmt::format("-{}", k);
+    variant.name += fmt::format(" {}", k);
     variant.accumulation = k;
     auto& workload = std::get<scenarios::NetworkWorkload>(variant.scenario.workload);
     workload.micro_batch_size =
@@ -196,8 +196,15 @@ Method plain_ddp(const Scenario& base) {
 ComparisonDesign with_all_methods(ComparisonDesign design, const GivenLength& given,
                                   const Overheads& overheads) {
   std::vector<Method>& methods = design.methods;
-  for (Method& method : methods)
-    if (method.is_built_in) add_accumulation(method, given, overheads);
+  if (const auto ddp = std::ranges::find(methods, true, &Method::is_built_in);
+      ddp != methods.end()) {
+    if (!design.options.has_fixed_schedule)
+      add_accumulation(*ddp, given, overheads);
+    else
+      design.notes.emplace_back(
+          "ddp wasn't tried with accumulation, since scheduler= has no context from which to read "
+          "its steps");
+  }
   std::vector<Method> defaults;
   if (design.options.defaults) defaults = default_methods(design.base, given, overheads);
   for (Method& method : defaults) try {

@@ -51,7 +51,8 @@ ComparisonReport compare_methods(const ComparisonDesign& given, const fs::path& 
   keep_earlier_answer(folder);
   const ComparisonDesign design = with_all_methods(given, trials.length(), trials.overheads());
   const ComparisonAnswer answer = search_with_lookahead(design, trials, host.jobs, host.progress);
-  const Findings found{design, trials, answer, with_other_libraries(design, trials, answer)};
+  const ComparisonFindings found{design, trials, answer,
+                                 with_other_libraries(design, trials, answer)};
   const MethodAnswer& best = found.best();
   write_own(folder / "recommended.toml", kComparison,
             recommendation(summary_of(found), trials.scenario_of(best.setting, best.stop)));

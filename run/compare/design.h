@@ -29,6 +29,7 @@ struct ComparisonOptions : CriterionOptions {
   std::int64_t seeds = 3;               ///< of the search; twice as many confirm its findings
   bool complete = false;                ///< also search the methods that can't win
   bool defaults = false;                ///< add the built-in methods to the given ones
+  bool has_fixed_schedule = false;  ///< no option: the caller's scheduler fits only the given steps
 };
 
 struct GivenMethods {

@@ -130,7 +130,7 @@ Object tuned_json(const MethodAnswer& row) {
 }
 
 // NaN becomes null when it is written.
-Object method_json(const Findings& found, const MethodAnswer& row) {
+Object method_json(const ComparisonFindings& found, const MethodAnswer& row) {
   return {{"name", row.method().name},
           {"result", status_name(row)},
           {"learning_rate", rate_of(row)},
@@ -157,7 +157,7 @@ bool is_rate_at_edge(const ComparisonDesign& design, const MethodAnswer& row) {
   return rates.size() > 1 && (rate_of(row) == rates.front() || rate_of(row) == rates.back());
 }
 
-std::vector<Lines> table_of(const Findings& found) {
+std::vector<Lines> table_of(const ComparisonFindings& found) {
   const ComparisonAnswer& answer = found.answer;
   const double factor = shown_factor(answer.metric);
   const auto [unit, bytes] =
@@ -191,7 +191,7 @@ std::vector<Lines> table_of(const Findings& found) {
 }
 
 // The names in first place are bold. A second line replaces the columns of the rate and the result.
-std::string latex_of(const Findings& found) {
+std::string latex_of(const ComparisonFindings& found) {
   std::vector<Lines> rows = table_of(found);
   const std::size_t count = rows.front().size() - 2;
   std::string text =
@@ -215,7 +215,7 @@ std::string latex_of(const Findings& found) {
   return text + "\\bottomrule\n\\end{tabular}%\n\\endgroup\n";
 }
 
-analysis::Chart figure_of(const Findings& found) {
+analysis::Chart figure_of(const ComparisonFindings& found) {
   const ComparisonAnswer& answer = found.answer;
   const double factor = shown_factor(answer.metric), middle = answer.reference.value;
   analysis::Chart chart{
@@ -241,9 +241,12 @@ analysis::Chart figure_of(const Findings& found) {
   return chart;
 }
 
-std::string json_of(const Findings& found) {
+std::string json_of(const ComparisonFindings& found) {
   const ComparisonAnswer& answer = found.answer;
   const MethodAnswer& best = found.best();
+  std::size_t most_seeds = 0;
+  for (const MethodAnswer& row : answer.methods)
+    most_seeds = std::max(most_seeds, row.measured ? row.measured->values.size() : 0);
   Object methods = Object::array();
   for (const MethodAnswer& row : answer.methods) methods.push_back(method_json(found, row));
   const Object all = {
@@ -259,7 +262,8 @@ std::string json_of(const Findings& found) {
       {"seconds", best.measured->first_seconds[best.stop]},
       {"all_reduce", found.trials.collective()},
       {"seeds", found.design.search_seeds()},
-      {"fresh_seeds", found.design.fresh_seeds()},
+      {"fresh_seeds",
+       seeds_from(found.design.fresh_seeds().front(), static_cast<std::int64_t>(most_seeds))},
       {"trainings", found.trials.effort().first},
       {"full_runs", found.trials.effort().second},
       {"methods", methods},

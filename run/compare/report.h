@@ -1,6 +1,6 @@
 // Presents the answer of a comparison as sentences, a table, a figure and JSON.
 //
-//   const Findings found{design, trials, answer, with_other_libraries(design, trials, answer)};
+//   const ComparisonFindings found{design, trials, answer, with_other_libraries(design, trials, answer)};
 //   answer_text(summary_of(found), table_of(found), caveats_of(found));
 #pragma once
 
@@ -14,7 +14,7 @@
 
 namespace consim::run {
 
-struct Findings {
+struct ComparisonFindings {
   const ComparisonDesign& design;
   const ComparisonTrials& trials;
   const ComparisonAnswer& answer;
@@ -38,14 +38,14 @@ bool is_rate_at_edge(const ComparisonDesign& design, const MethodAnswer& row);
 Lines with_other_libraries(const ComparisonDesign& design, ComparisonTrials& trials,
                            const ComparisonAnswer& answer);
 
-Lines summary_of(const Findings& found);
-Lines caveats_of(const Findings& found);
+Lines summary_of(const ComparisonFindings& found);
+Lines caveats_of(const ComparisonFindings& found);
 /// Returns the headings and a row for each method. The numbers of a column have equal decimals.
-std::vector<Lines> table_of(const Findings& found);
+std::vector<Lines> table_of(const ComparisonFindings& found);
 /// Returns a tabular that fits the text of an article. It needs the package booktabs.
-std::string latex_of(const Findings& found);
+std::string latex_of(const ComparisonFindings& found);
 /// Returns each measured run's mean until it ends, with a band from the seeds' minimum to maximum.
-analysis::Chart figure_of(const Findings& found);
-std::string json_of(const Findings& found);
+analysis::Chart figure_of(const ComparisonFindings& found);
+std::string json_of(const ComparisonFindings& found);
 
 }  // namespace consim::run

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/math/distributions/students_t.hpp>
 #include <cmath>
 #include <map>
 #include <ranges>
@@ -28,10 +29,12 @@ constexpr std::int64_t kMaxBudgetLength = 100;  // times the scenario's
 constexpr int kMaxAttempts = 3;
 constexpr double kGain = 1.03;  // by which a setting must be faster to be worth a training
 
+// Returns the mean gain with its paired t interval, or NaN if a run has diverged.
 Effect effect_over(const Numbers& reference, Numbers values, double sign) {
   for (std::size_t s = 0; s < values.size(); ++s) values[s] = sign * (values[s] - reference[s]);
-  if (!std::isfinite(mean_of(values))) return {.mean = results::kNone};
-  return analysis::paired_effects({values}).front();
+  const auto count = static_cast<double>(values.size());
+  const double critical = quantile(boost::math::students_t(count - 1), 0.975);
+  return {mean_of(values), critical * deviation_of(values) / std::sqrt(count)};
 }
 
 // Returns the first index, not below `earliest`, from which `holds` is true up to the last one.
@@ -312,16 +315,23 @@ class MethodSearch {
     if (!row.measured || rank(attempt) < rank(row)) row = std::move(attempt);
   }
 
+  // Returns the shortest run of the method's quickest variant.
+  MethodAnswer ruled_out(Tuner& tuner, Setting setting) {
+    setting.length = design_.lengths(trials_.length()).front();
+    setting.index = std::ranges::min(
+        std::views::iota(0uz, setting.method->variants.size()), {}, [&](std::size_t index) {
+          return tuner.seconds({setting.method, index, setting.length, setting.rate});
+        });
+    MethodAnswer row{setting, MethodStatus::kRuledOut};
+    row.cost.seconds = trials_.least_seconds(timed_as(setting));
+    return row;
+  }
+
   // Returns the method's fastest confirmed run, or else its best attempt. It gives up on settings
   // that would reach the target after the deadline.
   MethodAnswer fastest_run(Tuner& tuner, MethodAnswer row, double deadline) {
     const std::vector<Setting> way = explore(tuner, row.setting, deadline / earliest_share_);
-    if (way.empty() && !row.measured) {
-      row = {row.setting.with_length(design_.lengths(trials_.length()).front()),
-             MethodStatus::kRuledOut};
-      row.cost.seconds = trials_.least_seconds(timed_as(row.setting));
-      return row;
-    }
+    if (way.empty() && !row.measured) return ruled_out(tuner, row.setting);
     select(tuner, way, deadline, row);
     if (row.measured || row.attempts > 0) return row;
     // Of the settings that are likely to be confirmed, the last is the fastest.

@@ -245,13 +245,10 @@ Scenario ComparisonTrials::scenario_for(const TrialRun& trial) const {
   run.evaluate_every_epochs = 0;
   run.evaluate_every_steps = interval;
   const std::string& metric = design_.options.metric;
-  const results::Samples samples = metric.empty()
-                                       ? results::Samples::kTest
-                                       : measure_of(analysis::parse_quantity(metric)).samples;
-  run.evaluate_local_models = samples == results::Samples::kLocalTest ? sim::LocalModels::kAlways
-                                                                      : sim::LocalModels::kNever;
-  if (workload != nullptr && samples >= results::Samples::kTest &&
-      run.train_samples_evaluated == scenarios::RunConfig().train_samples_evaluated)
+  const bool is_local = !metric.empty() && measure_of(analysis::parse_quantity(metric)).samples ==
+                                               results::Samples::kLocalTest;
+  run.evaluate_local_models = is_local ? sim::LocalModels::kAlways : sim::LocalModels::kNever;
+  if (workload != nullptr && !scenario.given.contains("run.train_samples_evaluated"))
     run.train_samples_evaluated = kTrainSamplesEvaluated;
   // The search reads no metrics of steps, but a control and estimates do.
   if (kind == TrialKind::kSearch && variant.coupling != Coupling::kBoth && interval > 2 &&
@@ -265,11 +262,11 @@ Scenario ComparisonTrials::scenario_for(const TrialRun& trial) const {
 std::string ComparisonTrials::arm_of(const TrialRun& run) const {
   constexpr std::array kKinds = {"timing", "search", "fresh"};
   const Setting& setting = run.setting;
-  const std::string prefix = file_prefix(setting.variant().name);
+  const std::string library = run.collective ? fmt::format(" {}", name_of(*run.collective)) : "";
+  const std::string prefix = file_prefix(setting.variant().name + library);
   if (setting.length == 0) return prefix + "-whole-timing";
-  return fmt::format(
-      "{}-{}-lr{}-{}", prefix, setting.length, rate_label(setting.rate),
-      run.collective ? name_of(*run.collective) : kKinds.at(static_cast<std::size_t>(run.kind)));
+  return fmt::format("{}-{}-lr{}-{}", prefix, setting.length, rate_label(setting.rate),
+                     kKinds.at(static_cast<std::size_t>(run.kind)));
 }
 
 fs::path ComparisonTrials::path_of(const TrialRun& run) const {
@@ -374,9 +371,7 @@ double ComparisonTrials::least_seconds(const Setting& setting) {
     return seconds_[setting] = sum / static_cast<double>(paths.size());
   } catch (const base::InputError&) {
     if (!is_optional) throw;
-    notes_.push_back(
-        fmt::format("{} wasn't tried with {}, since that doesn't run in this scenario.",
-                    method.name, tuned_text(setting)));
+    note_untried(setting);
     return seconds_[setting] = INFINITY;
   }
 }
@@ -403,10 +398,35 @@ RunCost ComparisonTrials::full_cost(const Setting& setting) {
 std::vector<Series> ComparisonTrials::scores(const std::vector<Setting>& settings,
                                              const Seeds& seeds) {
   const std::vector<TrialRun> runs = trial_runs(settings, TrialKind::kSearch, seeds);
-  run(runs);
+  // Accumulation may leave a phase without steps, or a shard without a batch.
+  const auto is_optional = [](const TrialRun& one) {
+    return one.setting.variant().accumulation > 1;
+  };
+  const auto is_open = [&](const TrialRun& one) {
+    return is_optional(one) && !executed_.contains(path_of(one));
+  };
+  run(runs | std::views::filter(std::not_fn(is_optional)) | std::ranges::to<std::vector>());
+  base::AllProblems().of(
+      [&] { run(runs | std::views::filter(is_open) | std::ranges::to<std::vector>(), true); });
   std::vector<Series> all;
-  for (const TrialRun& one : runs) all.push_back(scores_of(one));
+  for (const TrialRun& one : runs) try {
+      run({one}, true);
+      all.push_back(scores_of(one));
+    } catch (const base::InputError&) {
+      if (!is_optional(one)) throw;
+      note_untried(one.setting);
+      executed_.insert(path_of(one));
+      all.push_back(scores_[path_of(one)] =
+                        Series(evaluation_steps(one.setting).size(), -INFINITY));
+    }
   return all;
+}
+
+void ComparisonTrials::note_untried(const Setting& setting) {
+  const std::string note =
+      fmt::format("{} doesn't run with {} and {} steps in this scenario, so that wasn't tried.",
+                  setting.method->name, tuned_text(setting), setting.steps());
+  if (!std::ranges::contains(notes_, note)) notes_.push_back(note);
 }
 
 const Series& ComparisonTrials::scores_of(const TrialRun& run) {

@@ -104,6 +104,7 @@ class ComparisonTrials final : public Trials {
   /// Executes those of the runs that this call hasn't yet, and returns the results' paths.
   std::vector<std::filesystem::path> run(const std::vector<TrialRun>& runs,
                                          bool is_optional = false);
+  void note_untried(const Setting& setting);
   Series values_of(const results::ResultFile& file, const Setting& setting);
 
   const ComparisonDesign& design_;

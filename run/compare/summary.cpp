@@ -36,7 +36,7 @@ std::string recommended_text(const MethodAnswer& best) {
                      best.method().tuned.empty() ? "" : ", and ", best.setting.rate);
 }
 
-Lines to_target(const Findings& found) {
+Lines to_target(const ComparisonFindings& found) {
   const ComparisonAnswer& answer = found.answer;
   const MethodAnswer &baseline = answer.baseline(), &best = found.best();
   const std::string& name = baseline.method().name;
@@ -66,7 +66,7 @@ Lines to_target(const Findings& found) {
   return sentences;
 }
 
-Lines on_budget(const Findings& found) {
+Lines on_budget(const ComparisonFindings& found) {
   const ComparisonAnswer& answer = found.answer;
   const MethodAnswer &baseline = answer.baseline(), &best = found.best();
   const ComparisonOptions& options = found.design.options;
@@ -89,7 +89,7 @@ Lines on_budget(const Findings& found) {
 }
 
 // A method that was ruled out by its time alone has the notes on that time.
-void add_notes_of_runs(const Findings& found, Lines& caveats) {
+void add_notes_of_runs(const ComparisonFindings& found, Lines& caveats) {
   const auto notes_of = [&](const MethodAnswer& row) {
     return row.measured ? row.measured->notes : found.trials.timing_notes(row.method());
   };
@@ -107,7 +107,7 @@ void add_notes_of_runs(const Findings& found, Lines& caveats) {
     }
 }
 
-bool leads_only_by_length(const Findings& found) {
+bool leads_only_by_length(const ComparisonFindings& found) {
   const auto pace = [](const MethodAnswer& row) {
     return row.cost.seconds / static_cast<double>(row.steps() * row.setting.variant().accumulation);
   };
@@ -116,7 +116,7 @@ bool leads_only_by_length(const Findings& found) {
          pace(baseline) <= kTieFactor * pace(found.best());
 }
 
-void add_effort(const Findings& found, Lines& caveats) {
+void add_effort(const ComparisonFindings& found, Lines& caveats) {
   const ComparisonAnswer& answer = found.answer;
   const auto [runs, lengths] = found.trials.effort();
   const bool is_held_out = measure_of(answer.metric).samples == results::Samples::kTest;
@@ -164,7 +164,7 @@ Lines with_other_libraries(const ComparisonDesign& design, ComparisonTrials& tri
   return sentences;
 }
 
-Lines summary_of(const Findings& found) {
+Lines summary_of(const ComparisonFindings& found) {
   Lines sentences = found.design.has_budget() ? on_budget(found) : to_target(found);
   const sim::AllReduce library =
       found.answer.reference.method().scenario().cluster.network.collective;
@@ -175,7 +175,7 @@ Lines summary_of(const Findings& found) {
   return sentences;
 }
 
-Lines caveats_of(const Findings& found) {
+Lines caveats_of(const ComparisonFindings& found) {
   const ComparisonDesign& design = found.design;
   Lines caveats;
   const auto add = [&](const auto& applies, fmt::format_string<std::string> text) {

@@ -14,19 +14,21 @@ Setting with_candidate(Setting setting, std::size_t hyperparameter, std::size_t 
   return setting.with_length(fit(setting));
 }
 
-// Returns `start` with its length, or else the nearest variant along one hyperparameter that fits.
+// Returns the variant nearest to `start` that fits, with its length; or `start` without one.
 Setting first_that_fits(const Setting& start, const Tuner::Fit& fit) {
-  if (const std::int64_t length = fit(start)) return start.with_length(length);
   const Method& method = *start.method;
-  for (std::size_t h = 0; h < method.tuned.size(); ++h) {
-    auto others =
-        std::views::iota(0uz, method.tuned[h].candidates.size()) | std::ranges::to<std::vector>();
-    std::ranges::stable_sort(others, {}, [&](std::size_t other) {
-      return distance_between(other, method.candidate(start.index, h));
-    });
-    for (const std::size_t other : others)
-      if (const Setting found = with_candidate(start, h, other, fit); found.length > 0)
-        return found;
+  auto variants = std::views::iota(0uz, method.variants.size()) | std::ranges::to<std::vector>();
+  std::ranges::stable_sort(variants, {}, [&](std::size_t variant) {
+    std::size_t sum = 0;
+    for (std::size_t h = 0; h < method.tuned.size(); ++h)
+      sum += distance_between(method.candidate(variant, h), method.candidate(start.index, h));
+    return sum;
+  });
+  std::set<Setting> tried;
+  for (const std::size_t variant : variants) {
+    const Setting other{&method, variant, start.length, start.rate};
+    if (!tried.insert(timed_as(other)).second) continue;
+    if (const std::int64_t length = fit(other)) return other.with_length(length);
   }
   return start.with_length(0);
 }

@@ -41,7 +41,7 @@ class Tuner {
       : design_(design), trials_(trials), bar_(bar) {}
 
   /// Returns the best setting near `start`, or the first one whose score is `enough`. Its length is
-  /// 0 if no variant near `start` fits.
+  /// 0 if no variant fits.
   Setting tuned(const Setting& start, const Fit& fit, double enough = INFINITY);
   /// Chooses with all seeds between the rate and lower ones, since one seed favors rates at the
   /// edge of stability.

@@ -50,8 +50,9 @@ void RunRecorder::stop(std::int64_t done, bool is_measured, const std::string& r
 
 // An evaluation checks the budget together with its scores.
 void RunRecorder::check_budget(const sim::StepEnd& end) {
-  if (early_end_.steps > 0 || (swarm_ && config_.plan.evaluated(end.step))) return;
   const std::int64_t done = std::int64_t{end.step} + 1;
+  if (early_end_.steps > 0 && done != config_.stop_when.steps) return;
+  if (swarm_ && config_.plan.evaluated(end.step)) return;
   stop(done, swarm_ == nullptr,
        config_.stop_when.reached(
            {.simulated_time = end.time, .bytes_sent = end.bytes_sent, .steps = done}));

@@ -66,18 +66,20 @@ class CompareTest(program.ProgramTest):
         changes = {
             "algorithm": table,
             "seed": seed,
-            "run.steps": row["steps"],
+            "run.steps": row["schedule_steps"],
+            "run.evaluate_every_steps": row["steps"],
+            "run.stop_when.steps": row["steps"],
             "optimizer.learning_rate.peak": row["learning_rate"],
-            "optimizer.learning_rate.warmup_steps": int(5 * row["steps"] / 40 + 0.5),
+            "optimizer.learning_rate.warmup_steps": int(5 * row["schedule_steps"] / 40 + 0.5),
         }
         return self.alone(self.folder / "base.toml", *(f"--set={key}={one}" for key, one in changes.items()), *more)
 
     def assert_rows_are_runs(self, answer, methods, *more):
         for name, table in methods.items():
             row = rows_of(answer)[name]
-            runs = numpy.array([self.by_hand(table, row, seed, *more) for seed in answer["fresh_seeds"]])
+            runs = numpy.array([self.by_hand(table, row, 1001 + s, *more) for s in range(len(row["values"]))])
             self.assertEqual(row["values"], list(runs[:, 0]), name)
-            self.assertAlmostEqual(row["seconds"], runs[:, 1].mean(), delta=1e-9, msg=name)  # the clock's 1 ns
+            self.assertAlmostEqual(row["run_seconds"], runs[:, 1].mean(), delta=1e-9, msg=name)  # the clock's 1 ns
 
 
 class ThreeMethods(CompareTest):
@@ -101,8 +103,8 @@ class ThreeMethods(CompareTest):
 
     def test_timing_rules_a_slow_method_out_without_training_it(self):
         row = rows_of(self.answer)["tracking"]
-        self.assertEqual((row["result"], list(self.first.glob("*/tracking-*-lr*"))), ("ruled out", []))
-        self.assertGreater(row["least_seconds"], 1.1 * rows_of(self.answer)["local"]["seconds"])
+        self.assertEqual((row["result"], list(self.first.glob("trainings/tracking-*"))), ("ruled out", []))
+        self.assertGreater(row["run_seconds"], 1.1 * rows_of(self.answer)["local"]["seconds"])
 
     def test_the_recommended_scenario_takes_its_stated_time(self):
         loss, seconds, _ = self.alone(self.first / "recommended.toml")
@@ -122,7 +124,7 @@ class ThreeMethods(CompareTest):
     def test_a_comparison_that_is_killed_and_moved_gives_the_same_answer(self):
         folder = self.folder / "0"
         process = program.start("compare", self.file, "-o", folder, *map(str, SMALL))
-        self.assertTrue(program.wait_for(lambda: any(folder.glob("trainings/*-test*.h5")), process))
+        self.assertTrue(program.wait_for(lambda: any(folder.glob("trainings/*-fresh*.h5")), process))
         process.send_signal(signal.SIGTERM)
         self.assertEqual(process.wait(500), 128 + signal.SIGTERM)
         folder = folder.rename(self.folder / "1")
@@ -135,7 +137,7 @@ class ThreeMethods(CompareTest):
     def test_text_figure_and_latex_have_the_answer(self):
         self.assertTrue(self.text.stdout.startswith("\n".join(self.answer["summary"])))
         self.assertEqual(re.findall("consim: (?!created).*", self.text.stderr), [])
-        self.assertLess({"local", "ddp"}, {one.text for one in xml.parse(self.first / "comparison.svg").iter()})
+        self.assertLess({"local", "DDP"}, {one.text for one in xml.parse(self.first / "comparison.svg").iter()})
         latex = (self.first / "comparison.tex").read_text()
         self.assertIn("\\textbf{local} & ", latex)
         self.assertTrue(latex.isascii())
@@ -176,7 +178,10 @@ class Verdicts(CompareTest):
         answer = self.compare(
             methods, "--seeds", 2, "--lengths", "2,4", "--tolerance", "0.01%", "--complete", base=base
         )
-        self.assertEqual(rows_of(answer)["local"]["result"], "misses the target")
+        local = rows_of(answer)["local"]
+        self.assertEqual((local["result"], local["seconds"]), ("misses the target", None))
+        self.assertGreater(local["low"], answer["tolerance"])
+        self.assertIn("local", {one.text for one in xml.parse(self.out / "comparison.svg").iter()})
         self.assertRegex(" ".join(answer["caveats"]), "easy has another workload.*workload.heterogeneity")
 
     def test_ddp_has_buckets_where_they_save_time_unless_the_scenario_decides(self):
@@ -234,10 +239,52 @@ class Verdicts(CompareTest):
 
     def test_the_built_in_methods_and_the_scenarios_own_are_the_default(self):
         done = self.run_ok("compare", self.scenario(BASE), "-o", self.folder / "out", *SMALL, "--json")
-        names = [
-            f"{start}{name}" for start in ("", "ddp-then-") for name in ("gossip", "local-4", "local-16", "diloco-16")
-        ]
-        self.assertEqual(sorted(rows_of(valid(done, "compare"))), sorted(["ddp", "dsgd", *names]))
+        rows = rows_of(valid(done, "compare"))
+        self.assertEqual(set(rows), {"ddp", "dsgd", "gossip", "local", "ddp-then-local", "diloco", "streaming-diloco"})
+        tuned = rows["streaming-diloco"]["tuned"]
+        keys = {"kind": "'streaming_diloco'", "delay": tuned["period"], **tuned}
+        keys["compression"] = "'int8'" if keys.pop("bits") == 8 else "'none'"
+        (self.folder / "base.toml").write_text(BASE)
+        table = "{" + ",".join(f"{key}={value}" for key, value in keys.items()) + "}"
+        self.assert_rows_are_runs({"methods": rows.values()}, {"streaming-diloco": table})
+
+    def test_an_arm_tunes_its_own_candidates(self):
+        """With SGD on this objective, the period changes only the time."""
+        local = METHODS["local"] + "\ntune.algorithm.period = [1, 2, 4, 8]\naxes.optimizer.weight_decay = [1e-9]"
+        answer = self.compare({"local": local}, *SMALL)
+        self.assertEqual([row["tuned"] for row in answer["methods"]], [{"period": 8}, {}])
+        self.assertIn("\\textbf{local, weight decay 1e-09} & ", (self.out / "comparison.tex").read_text())
+        self.assertEqual(tomllib.loads((self.out / "recommended.toml").read_text())["algorithm"]["period"], 8)
+
+    def test_the_answer_says_if_another_library_changes_the_winner(self):
+        """An ideal all-reduce takes 3 latencies, a ring 14, and these rounds of gossip 6."""
+        methods = {"gossip": '{ kind = "dsgd", gossip_rounds = 6 }'}
+        words = ("--seeds", 2, "--lengths", 1, "--rates", 0.2, "--tolerance", "30%", "--complete")
+        answer = self.compare(methods, *words, "--set=cluster.network.collective='ring'")
+        self.assertEqual(answer["winner"], "gossip")
+        found = re.fullmatch(r"With an ideal .* of ddp would win instead, with (\S+) s .*", answer["summary"][-1])
+        ideal = rows_of(self.compare(methods, *words))["ddp"]["seconds"]
+        self.assertAlmostEqual(float(found[1]), ideal, delta=0.005 * ideal)  # it has three digits
+
+    def test_an_answer_of_an_earlier_version_is_kept(self):
+        earlier = '{\n  "summary": [], "methods": [{"least_seconds": null}]}'
+        (self.folder / "out").mkdir()
+        (self.folder / "out/comparison.json").write_text(earlier)
+        for _ in range(2):
+            self.compare({"ddp": "{kind='allreduce'}"}, "--seeds=2", "--lengths=1", "--rates=0.2")
+        self.assertEqual((self.out / "earlier-answer/comparison.json").read_text(), earlier)
+
+    def test_a_run_that_stops_within_a_round_is_the_longer_run_until_then(self):
+        (self.folder / "base.toml").write_text(BASE)
+        for kind in ("kind='diloco',period=8", "kind='streaming_diloco',period=4,delay=4", "kind='ad_psgd'"):
+            words = (self.folder / "base.toml", f"--set=algorithm={{{kind}}}", "--set=run.evaluate_every_steps=7")
+            found = []
+            for more in ((), ("--set=run.stop_when.steps=21",)):
+                self.alone(*words, *more)
+                with h5py.File(self.folder / "a.h5") as file:
+                    found.append([list(file[f"evaluations/{name}"]) for name in ("train_loss", "simulated_time")])
+            self.assertEqual([column[:4] for column in found[0]], found[1], kind)
+        self.refused("run", *words, "--set=run.stop_when.steps=20", says=["multiple of run.evaluate_every_steps"])
 
     def test_a_shared_training_equals_the_run_on_the_cluster_for_every_algorithm(self):
         names = [line.split()[0] for line in self.run_ok("list", "algorithms").stdout.splitlines()]
@@ -253,9 +300,10 @@ class Verdicts(CompareTest):
                 self.assertEqual(done.returncode, 0, done.stderr)
                 answer, compared = json.loads(done.stdout), compared + 1
                 loss, seconds, _ = self.alone(self.folder / name / "recommended.toml")
-                [shared] = (self.folder / name).glob("*/own-40-lr0.01-test,seed=1001.h5")
+                [shared] = (self.folder / name).glob("*/own-40-lr0.01-fresh,seed=1001.h5")
                 with h5py.File(shared) as first, h5py.File(self.folder / "a.h5") as second:
-                    distances = [one["steps/consensus_distance"][:] for one in (first, second)]
+                    steps = answer["methods"][0]["steps"]
+                    distances = [one["steps/consensus_distance"][:steps] for one in (first, second)]
                 numpy.testing.assert_allclose(*distances, atol=1e-12)  # rounding, as below
                 # With jitter, sums over nodes have another order, and so other rounding errors in float64.
                 self.assertAlmostEqual(loss, answer["methods"][0]["values"][0], delta=1e-12 * loss)
@@ -291,7 +339,11 @@ class Refusals(CompareTest):
         ):
             with self.subTest(words):
                 self.refused("compare", file, "-o", self.folder / says[:5], *words, says=[says])
-        for line, says in (("set.run.steps = 7", "chooses each method's length"), ("axes.seed = [1, 2]", "own seeds")):
+        for line, says in (
+            ("set.run.steps = 7", "chooses each method's length"),
+            ("axes.seed = [1, 2]", "own seeds"),
+            ("tune.optimizer.learning_rate.peak = [0.1, 0.2]", "the option rates"),
+        ):
             (self.folder / "more.toml").write_text(f"{file.read_text()}{line}\n")
             self.refused("compare", self.folder / "more.toml", "-o", self.folder / "out", says=[says])
 

@@ -58,15 +58,55 @@ class Comparisons(InFolder):
         arms = {"adam": {"algorithm.kind": "dsgd", "optimizer": adam, "scheduler": cosine}}
         answer = consim.compare(SCENARIO, arms=arms, **TASK, **SMALL, complete=True, output_dir="out")
         row = answer.table.loc["adam"]
-        keys = {"seed": 1001, "run.steps": int(row.steps), "optimizer.learning_rate": row.learning_rate}
+        keys = {"seed": 1001, "run.steps": int(row.schedule_steps), "optimizer.learning_rate": row.learning_rate}
+        keys["run.evaluate_every_steps"] = int(row.steps)
 
         def fixed(optimizer):
-            return torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, T_max=int(row.steps))
+            return torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, T_max=int(row.schedule_steps))
 
         alone = consim.run(SCENARIO, set=keys, **TASK, optimizer=adam, scheduler=fixed)
-        self.assertEqual(alone.evaluations.test_accuracy.iloc[-1], row["values"][0])
-        stored = consim.open_result(next((self.folder / "out/trainings").glob(f"adam-{row.steps}-*-test,seed=1001.h5")))
+        self.assertEqual(alone.evaluations.test_accuracy.iloc[1], row["values"][0])
+        stored = consim.open_result(f"out/trainings/adam-{row.schedule_steps}-lr{row.learning_rate}-fresh,seed=1001.h5")
         self.assertEqual(list(stored.steps.learning_rate), list(alone.steps.learning_rate))
+
+    def test_a_rule_that_follows_the_rate_is_timed_at_its_tuned_one(self):
+        class Quadratic(consim.Rule):
+            def exchanges_at(self, step):
+                return [consim.Exchange(exact=True)] * (step.done % round((0.8 / step.learning_rate) ** 2) == 0)
+
+        network = {**SLOW["network"], "collective": "ring"}
+        keys = {"cluster": {**SLOW, "message_size": "1 MB", "network": network}, "optimizer.learning_rate": 0.1}
+        options = {**SMALL, "lengths": [1], "rates": [0.4], "complete": True, "output_dir": "out"}
+        row = consim.compare(QUADRATIC, arms={"qsr": {"rule": Quadratic}}, set=keys, **options).table.loc["qsr"]
+        self.assertEqual(row.bytes_sent, -(-row.steps // 4) * 2 * (4 - 1) * 1e6)  # a ring all-reduce for each period
+
+    def test_ddp_accumulates_the_batches_of_a_loader_and_the_recommendation_stops_at_the_target(self):
+        train = torch.utils.data.DataLoader(torch.utils.data.TensorDataset(*TASK["train"]), batch_size=8)
+        task, scenario = {**TASK, "train": train}, {**RING, "run": {"steps": 40}}
+        options = {"seeds": 2, "lengths": [1], "rates": [0.4], "tolerance": "15%", "output_dir": "out"}
+        arms = {"slow": {"algorithm": {"kind": "dsgd", "gossip_rounds": 99}}}
+        answer = consim.compare(scenario, arms=arms, **task, **options)
+        row = answer.table.loc["ddp"]
+        count = row.tuned["accumulation"]
+        self.assertEqual((count > 1, count * row.schedule_steps, row.steps < row.schedule_steps), (True, 40, True))
+        keys = {"algorithm.kind": "allreduce", "workload.batch_size": 8 * count, "workload.micro_batch_size": 8}
+        keys |= {"cluster.step_time": f"{10 * count} ms", "run.steps": int(row.steps), "optimizer.learning_rate": 0.4}
+        with warned():
+            again, by_hand = consim.run(answer.recommended, **task), consim.run(RING, set={**keys, "seed": 1001}, **TASK)
+        for result in (again, by_hand):  # the rate is constant, so a shorter run is the same
+            self.assertEqual(result.evaluations.test_accuracy.iloc[-1], row["values"][0])
+            self.assertAlmostEqual(result.simulated_seconds, answer.seconds, delta=1e-9)  # the clock's 1 ns
+
+    def test_a_new_arm_that_tunes_a_new_param_keeps_the_baseline(self):
+        options = {**SMALL, "lengths": [1], "rates": [0.1], "output_dir": "out", "resume": True, **TASK}
+        before = consim.compare(SCENARIO, arms={"first": {"rule": rules.LocalSgd(4)}}, **options)
+        stored = {path: path.stat().st_mtime_ns for path in self.folder.rglob("ddp-*.h5")}
+        arm = {"rule": lambda context: rules.LocalSgd(context.params["period"]), "tune": {"params.period": [1, 2, 4]}}
+        with warned():
+            after = consim.compare(SCENARIO, arms={"second": arm}, params={"period": 1}, **options)
+        self.assertEqual({path: path.stat().st_mtime_ns for path in stored}, stored)
+        self.assertEqual(after.table.tuned["second"], {"period": 4})
+        self.assertEqual(after.table["values"]["second"], before.table["values"]["first"])
 
     def test_an_arm_varies_a_param_that_only_it_reads(self):
         def smooth(logits, labels, context):
@@ -114,7 +154,7 @@ class Comparisons(InFolder):
         network = {"latency": "9 s", "collective": "butterfly"}
         arms = {"slow": {"algorithm.kind": "allreduce", "cluster.network": network}}
         answer = consim.compare(QUADRATIC, arms=arms, **SMALL, output_dir="out")
-        self.assertEqual(list(self.folder.glob("out/*/slow-*-test*")), [])
+        self.assertEqual(list(self.folder.glob("out/*/slow-*-fresh*")), [])
         self.assertRegex(" ".join(answer.caveats), "slow: the butterfly all-reduce was checked with")
 
     def test_an_arm_that_is_named_like_the_baseline_lends_it_no_code(self):

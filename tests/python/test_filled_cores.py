@@ -264,21 +264,16 @@ class Lookahead(InFolder):
                 self.assertEqual(self.compare(again, f"{question}-1", **options), answer)
                 self.assertEqual(again.names, set())  # a finished comparison trains nothing new
 
-    def test_a_search_records_few_steps_unless_estimates_or_its_stored_runs_need_all(self):
+    def test_a_search_records_few_steps_unless_estimates_need_all(self):
         options = {"arms": {"gossip": {}}, "seeds": 2, "lengths": [1], "rates": [0.1], "threads": 1}
-        scenario = {**QUADRATIC, "run": {"steps": 40}}
+        scenario = {**QUADRATIC, "run": {"steps": 80}}
 
         def rows(folder):
-            return len(consim.open_result(f"{folder}/trainings/ddp-40-lr0.1,seed=1.h5").steps)
+            return len(consim.open_result(f"{folder}/trainings/ddp-80-lr0.1-search,seed=1.h5").steps)
 
-        answer = repr(consim.compare(scenario, **options, output_dir="few"))
+        consim.compare(scenario, **options, output_dir="few")
         consim.compare(scenario, set={"run.estimates": "always"}, **options, output_dir="estimates")
-        self.assertEqual((rows("few"), rows("estimates")), (10, 40))
-        stored = os.path.abspath("few/trainings/ddp-40-lr0.1,seed=1.h5")
-        consim.run(stored, set={"run.record_every_steps": 1, "run.measure": "all"}, output=stored, overwrite=True)
-        os.remove(stored.replace("seed=1", "seed=2"))
-        self.assertEqual(repr(consim.compare(scenario, **options, output_dir="few")), answer)
-        self.assertEqual(rows("few"), 40)
+        self.assertEqual((rows("few"), rows("estimates")), (20, 80))
 
     def test_a_failure_counts_only_if_the_search_needs_that_run(self):
         one = Serial(1)
@@ -289,4 +284,4 @@ class Lookahead(InFolder):
         self.assertEqual(notes, [])
         self.assertGreater(many.failed, 0)
         with warned(), self.assertRaisesRegex(consim.InputError, "^ddp: .*this run fails"):
-            self.compare(Serial(16, fails=lambda name: "-test" in name), "needed", lengths=[0.5])
+            self.compare(Serial(16, fails=lambda name: "-fresh" in name), "needed", lengths=[0.5])

@@ -487,7 +487,7 @@ def test_a_comparison_times_a_protocol_as_it_runs_alone(tmp_path):
     quick = {"output_dir": tmp_path, "complete": True, "rates": [0.5], "lengths": [1, 2], "tolerance": "20%"}
     answer = consim.compare(**work, arms={"server": {"rule": protocols.AsyncSgd}}, **quick)
     mine = answer.table.loc["server"]
-    keys = {"run.steps": int(mine.steps), "optimizer.learning_rate": 0.5}
-    alone = consim.run(**work, rule=protocols.AsyncSgd, set=keys).steps.iloc[-1]
+    keys = {"run.steps": int(mine.schedule_steps), "optimizer.learning_rate": 0.5}
+    alone = consim.run(**work, rule=protocols.AsyncSgd, set=keys).steps.iloc[int(mine.steps) - 1]
     # A server's model needs no final average, and times are rounded once.
     assert (mine.seconds, mine.bytes_sent) == (pytest.approx(alone.simulated_time, rel=1e-12), alone.bytes_sent)

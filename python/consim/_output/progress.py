@@ -41,15 +41,20 @@ class Headline(contextlib.AbstractContextManager["Headline"]):
     def __init__(self, wanted: bool, title: str) -> None:
         self._bar = Bar(wanted, desc=title, leave=False, miniters=0, bar_format="{l_bar}{bar:20}| {elapsed}{postfix}")
         self._wanted, self._title, self._logged = wanted, title, time.monotonic()
+        self._fraction, self._state = 0.0, ""
 
-    def show(self, fraction: float, state: str) -> None:
+    def set(self, fraction: float, state: str) -> None:
+        self._fraction, self._state = fraction, state
+        self.show()
+
+    def show(self) -> None:
         if self._bar.show:
             if self._bar.bar is not None:
-                self._bar.bar.set_postfix_str(state, refresh=False)
-            self._bar.show(round(1000 * fraction), 1000)
+                self._bar.bar.set_postfix_str(self._state, refresh=False)
+            self._bar.show(round(1000 * self._fraction), 1000)
         elif self._wanted and time.monotonic() - self._logged >= _LOG_SECONDS:
             self._logged = time.monotonic()
-            sys.stderr.write(f"consim.{self._title}: {100 * fraction:.0f} %, {state}\n")
+            sys.stderr.write(f"consim.{self._title}: {100 * self._fraction:.0f} %, {self._state}\n")
 
     def __exit__(self, *_: object) -> None:
         self._bar.close()
