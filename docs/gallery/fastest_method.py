@@ -10,7 +10,7 @@ from matplotlib.colors import to_rgb
 import consim
 
 GBITS, LATENCIES_MS = [0.3, 1, 3, 10, 30, 100], [0.1, 1, 10, 100]
-COLORS = {"ddp": "#7d8590", "gossip": "#ee8420", "local-4": "#2f9e68", "local-32": "#2f74c0"}
+COLORS = {"ddp": "#7d8590", "gossip": "#ee8420", "local": "#2f74c0"}
 
 images = {"dataset": "synthetic_images", "height": 8, "width": 8, "test_samples": 4000}
 scenario = {
@@ -23,40 +23,34 @@ scenario = {
 }
 arms = {
     "gossip": {"algorithm": {"kind": "dsgd", "order": "combine_then_adapt"}},
-    "local-4": {"algorithm": {"kind": "local_sgd", "period": 4, "exact": True}},
-    "local-32": {"algorithm": {"kind": "local_sgd", "period": 32, "exact": True}},
+    "local": {"algorithm": {"kind": "local_sgd", "exact": True}, "tune": {"algorithm.period": [4, 8, 16, 32, 64]}},
 }
 
 
 def compare(gbits: float, latency_ms: float, folder: str) -> pd.DataFrame:
     network = {"cluster.network.bandwidth": f"{gbits} Gbit/s", "cluster.network.latency": f"{latency_ms} ms"}
-    lengths = [0.8, 1, 1.25, 1.6, 2, 2.8]
-    return consim.compare(scenario, arms=arms, set=network, lengths=lengths, complete=True, output_dir=folder).table
+    return consim.compare(scenario, arms=arms, set=network, lengths=[1, 1.4, 2, 2.8], output_dir=folder).table
 
 
-with tempfile.TemporaryDirectory() as folder:  # the first call trains, and the others only simulate the time
+with tempfile.TemporaryDirectory() as folder:  # the networks share their trainings
     tables = {(gbits, ms): compare(gbits, ms, folder) for gbits in GBITS for ms in LATENCIES_MS}
 
-figure, (left, right) = plt.subplots(1, 2, figsize=(9, 3.9), width_ratios=[1, 3.6], gridspec_kw={"wspace": 0.06})
-steps = tables[GBITS[0], LATENCIES_MS[0]].steps[list(COLORS)]
-left.bar_label(left.barh(steps.index, steps, 0.6, color=list(COLORS.values())), padding=3)
-left.set(xticks=[], xmargin=0.25, ylim=(len(steps) - 0.5, -0.5))
-left.set_title("Steps to DDP's accuracy", size="medium")
+figure, ax = plt.subplots(figsize=(8, 3.9))
 for (gbits, ms), table in tables.items():
     x, y = GBITS.index(gbits), LATENCIES_MS.index(ms)
     first, speedup = table.index[table.result.isin(["winner", "tie"])], table.speedup.max()
     shade = np.interp(np.log2(speedup), [0, 3.5], [0.28, 1])
     for k, name in enumerate(first):  # methods that tie share the cell
         color = 1 - shade * (1 - np.array(to_rgb(COLORS[name])))
-        right.bar(x - 0.48 + 0.96 * (k + 0.5) / len(first), 0.94, 0.96 / len(first), y - 0.47, color=color)
+        ax.bar(x - 0.48 + 0.96 * (k + 0.5) / len(first), 0.94, 0.96 / len(first), y - 0.47, color=color)
+    names = [f"local-{table.tuned[name]['period']}" if name == "local" else name for name in first]
     ink = {"ha": "center", "va": "center", "color": "white" if shade > 0.75 else "#1f2328"}
-    right.text(x, y + 0.13, f"{speedup:.1f}×" if len(first) == 1 else "tie", size=14, weight="bold", **ink)
-    right.text(x, y - 0.22, " ≈ ".join(first), size=8.5, **ink)
-right.set(xlabel="bandwidth [Gbit/s]", xticks=range(len(GBITS)), xticklabels=GBITS, xmargin=0)
-right.set(ylabel="latency [ms]", yticks=range(len(LATENCIES_MS)), yticklabels=LATENCIES_MS, ymargin=0)
-right.set_title("The method that gets there first, and its speedup over DDP", size="medium")
-for ax in (left, right):
-    ax.grid(False)
-    ax.spines[:].set_visible(False)
-    ax.tick_params(length=0)
+    ax.text(x, y + 0.13, f"{speedup:.1f}×" if len(first) == 1 else "tie", size=14, weight="bold", **ink)
+    ax.text(x, y - 0.22, " ≈ ".join(names), size=8.5, **ink)
+ax.set(xlabel="bandwidth [Gbit/s]", xticks=range(len(GBITS)), xticklabels=GBITS, xmargin=0)
+ax.set(ylabel="latency [ms]", yticks=range(len(LATENCIES_MS)), yticklabels=LATENCIES_MS, ymargin=0)
+ax.set_title("The method that gets there first, and its speedup over DDP", size="medium")
+ax.grid(False)
+ax.spines[:].set_visible(False)
+ax.tick_params(length=0)
 plt.savefig("fastest_method.svg")

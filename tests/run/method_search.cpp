@@ -231,13 +231,13 @@ BOOST_AUTO_TEST_CASE(an_undecided_run_that_could_win_gets_more_seeds_and_is_then
 
 BOOST_AUTO_TEST_CASE(candidates_without_an_order_are_all_tried_and_a_budget_buys_steps) {
   Table table(0, 1, 0);
-  table.truths[1] = {.period_cost = 0.1, .best_momentum = 4, .averaging = 8};
+  table.truths[1] = {.period_cost = 0.12, .best_momentum = 4, .averaging = 8};
   table.design.methods[1].tuned[1] = {"momentum", std::vector<std::string>(5), 0, false, false};
   table.design.time = base::parse_duration("900 s");
   const MethodAnswer best = search_methods(table.design, table).methods.front();
   BOOST_TEST(best.method().candidate(best.setting.index, 1) == 4u);
   BOOST_TEST(best.method().candidate(best.setting.index, 0) ==
-             2u);  // maximizes −2 log₂(1 + 8/H) − H/10
+             2u);  // maximizes −2 log₂(1 + 8/H) − 0.12 H
   BOOST_TEST((best.cost.seconds <= 900 && best.cost.seconds >= 0.99 * 900));
 }
 
