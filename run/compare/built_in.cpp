@@ -161,7 +161,7 @@ std::vector<Method> default_methods(const Scenario& base, const GivenLength& giv
   };
   std::vector<Method> all = with_outer_steps(base, periods, steps, overheads);
   all.push_back(tuned_over("local", "Local SGD", {periods}, local));
-  all.push_back(tuned_over("ddp-then-local", "DDP, then local SGD", {periods},
+  all.push_back(tuned_over("ddp-then-local", "Post-local SGD", {periods},
                            [&](const Values& at) { return after_ddp(local(at)); }));
   all.push_back(tuned_over("gossip", "Gossip", {}, gossip));
   if (std::holds_alternative<sim::Centralized::Config>(base.algorithm.rule) && base.phase.empty())

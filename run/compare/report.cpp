@@ -195,7 +195,7 @@ std::string latex_of(const ComparisonFindings& found) {
   std::vector<Lines> rows = table_of(found);
   const std::size_t count = rows.front().size() - 2;
   std::string text =
-      "\\begingroup\\footnotesize\\setlength{\\tabcolsep}{2.5pt}%\n\\begin{tabular}{@{}l" +
+      "\\begingroup\\footnotesize\\setlength{\\tabcolsep}{2pt}%\n\\begin{tabular}{@{}l" +
       std::string(count - 1, 'r') + "@{}}\n\\toprule\n";
   for (std::size_t i = 0; i < rows.size(); ++i) {
     Lines& cells = rows[i];

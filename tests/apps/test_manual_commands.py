@@ -95,7 +95,6 @@ NOT_RUN = {
         "python3 bench/real_networks/*",
     ),
     "measures speed, on an idle machine": ("python3 bench/python.py events",),
-    "trains for many minutes, with a current PyTorch": ("python3 bench/method_search.py *",),
     "runs tests itself": ("./dev test-all", "./dev stress 60", "ctest --preset release -R NAME"),
     "is a server that doesn't end": ("tensorboard --logdir boards",),
 }

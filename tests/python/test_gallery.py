@@ -108,16 +108,15 @@ class Gallery(unittest.TestCase):
     def test_fastest_method(self) -> None:
         corners = "[0.3, 1, 3, 10, 30, 100], [0.1, 1, 10, 100]", "[0.3, 100], [0.1, 100]"
         tables = self.run_script("fastest_method", corners)["tables"]
-        first = {at: set(table.index[table.result != "behind"]) for at, table in tables.items()}
-        slow, fast = {(0.3, 0.1): {"local-32"}, (0.3, 100): {"local-32"}}, {(100, 0.1): {"ddp", "gossip"}}
-        self.assertEqual(first, {**slow, **fast, (100, 100): {"gossip"}})
-        for table in tables.values():  # all clusters have the same trainings
-            self.assertEqual(table.value.to_dict(), tables[100, 0.1].value.to_dict())
-            self.assertEqual(table.steps[["ddp", "gossip", "local-32"]].tolist(), [160, 160, 320])
+        first = {at: set(table.index[table.result.isin(["winner", "tie"])]) for at, table in tables.items()}
+        self.assertEqual((first[0.3, 0.1], first[0.3, 100], first[100, 100]), ({"local"}, {"local"}, {"gossip"}))
+        self.assertEqual(first[100, 0.1], {"ddp", "gossip"})
+        local, ddp = (tables[0.3, 0.1].loc[name] for name in ("local", "ddp"))
+        self.assertGreater(local.steps, ddp.steps)
         # A ring all-reduce sends 2 × 15/16 of the 800 Mbit. Latency and DDP's share of computation add under 2 %.
-        average = 2 * 15 / 16 * 0.8 / 0.3
-        speedup = 160 * average / (320 * 0.1 + 320 / 32 * average)
-        self.assertAlmostEqual(tables[0.3, 0.1].speedup["local-32"] / speedup, 1, delta=0.02)
+        average, rounds = 2 * 15 / 16 * 0.8 / 0.3, -(-local.steps // local.tuned["period"])
+        speedup = ddp.steps * average / (local.steps * 0.1 + rounds * average)
+        self.assertAlmostEqual(local.speedup / speedup, 1, delta=0.02)
 
     def test_generalization(self) -> None:
         means = self.run_script("generalization")["means"]

@@ -61,6 +61,7 @@ from consim._updates.optimizers import Optimizer
 Loss = Callable[[Any, Any], Tensor]
 
 _ANY_WORKERS = 2**31 - 1
+_ROOMY_MICRO_BATCH = 16  # an MLP's kernel takes the whole batch, but smaller micro-batches mean that memory is scarce
 _KEPT_BYTES = 32 << 20  # up to this size in all, the nodes' modules keep the memory of their parameters
 _MODULE_BYTES = 14_000  # resident, for each module of a replica: 12 kB in an MLP, and 14 kB in ResNet-20
 
@@ -444,7 +445,8 @@ class Training:
             return False
         if kernels.suit(first.model, choice.may_share_cpu_calls(first, self._settings.nodes)):
             return True
-        return self.micro_batch_size is None and PlainMlp.of(first) is not None
+        has_room = (self.micro_batch_size or _ROOMY_MICRO_BATCH) >= _ROOMY_MICRO_BATCH
+        return has_room and PlainMlp.of(first) is not None
 
     @property
     def _has_fast_path(self) -> bool:
