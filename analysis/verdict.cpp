@@ -92,6 +92,14 @@ double dunnett_critical_value(std::size_t arms, double degrees) {
   return (low + high) / 2;
 }
 
+Effect paired_effect(const std::vector<double>& differences) {
+  const auto seeds = static_cast<double>(differences.size());
+  const double critical = quantile(boost::math::students_t(seeds - 1), (1 + kConfidence) / 2);
+  const double deviation = deviation_of(differences);
+  return {mean_of(differences), critical * deviation / std::sqrt(seeds), deviation, 1,
+          differences.size()};
+}
+
 std::vector<Effect> paired_effects(const std::vector<std::vector<double>>& differences) {
   if (differences.empty()) return {};
   const std::size_t arms = differences.size(), seeds = differences.front().size();

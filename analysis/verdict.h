@@ -60,6 +60,9 @@ double dunnett_critical_value(std::size_t arms, double degrees);
 /// `differences` has a row for each arm. Requires rows of one length, at least 1, and finite
 /// values.
 std::vector<Effect> paired_effects(const std::vector<std::vector<double>>& differences);
+/// Returns the mean and the margin for a single arm, much faster. Requires two differences; both
+/// numbers are NaN if a difference is.
+Effect paired_effect(const std::vector<double>& differences);
 
 Verdict verdict_of(const Effect& effect, double tolerance);
 /// Returns half the width of the interval that the verdict rests on.

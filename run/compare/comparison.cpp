@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "analysis/svg.h"
+#include "base/c_locale.h"
 #include "run/answers/answer_files.h"
 #include "run/compare/built_in.h"
 #include "run/compare/lookahead.h"
@@ -24,6 +25,7 @@ constexpr std::array kAnswerFiles = {"recommended.toml", "comparison.tex", "comp
 // Versions up to 0.2.0 timed whole runs. No call can repeat such an answer, so it isn't replaced.
 // Another process of the same call may move the files first.
 void keep_earlier_answer(const fs::path& folder) {
+  const base::CLocale locale;
   std::ifstream file(folder / "comparison.json");
   if (!nlohmann::json::parse(file, nullptr, false)
            .contains("/methods/0/least_seconds"_json_pointer))

@@ -11,6 +11,7 @@
 
 #include "analysis/latex_text.h"
 #include "analysis/statistics.h"
+#include "base/c_locale.h"
 #include "base/joined.h"
 #include "base/quantity.h"
 
@@ -120,6 +121,7 @@ std::string details_of(const MethodAnswer& row) {
 }
 
 Object tuned_json(const MethodAnswer& row) {
+  const base::CLocale locale;
   Object values = Object::object();
   for (std::size_t h = 0; row.measured && h < row.method().tuned.size(); ++h) {
     const Hyperparameter& one = row.method().tuned[h];

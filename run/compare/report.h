@@ -1,6 +1,7 @@
 // Presents the answer of a comparison as sentences, a table, a figure and JSON.
 //
-//   const ComparisonFindings found{design, trials, answer, with_other_libraries(design, trials, answer)};
+//   const Lines libraries = with_other_libraries(design, trials, answer);
+//   const ComparisonFindings found{design, trials, answer, libraries};
 //   answer_text(summary_of(found), table_of(found), caveats_of(found));
 #pragma once
 

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <boost/math/distributions/students_t.hpp>
 #include <cmath>
 #include <map>
 #include <ranges>
@@ -32,9 +31,7 @@ constexpr double kGain = 1.03;  // by which a setting must be faster to be worth
 // Returns the mean gain with its paired t interval, or NaN if a run has diverged.
 Effect effect_over(const Numbers& reference, Numbers values, double sign) {
   for (std::size_t s = 0; s < values.size(); ++s) values[s] = sign * (values[s] - reference[s]);
-  const auto count = static_cast<double>(values.size());
-  const double critical = quantile(boost::math::students_t(count - 1), 0.975);
-  return {mean_of(values), critical * deviation_of(values) / std::sqrt(count)};
+  return analysis::paired_effect(values);
 }
 
 // Returns the first index, not below `earliest`, from which `holds` is true up to the last one.

@@ -8,7 +8,7 @@
 // own fastest run first, and the others follow from the quickest per step, in three stages:
 //
 // 1. One seed tunes the method (tuner.h) at the given length, and if it misses the target, with as
-//    much time as could still win. While it meets the target, it gets less time, and is tuned again.
+//    much time as could still win. While it meets the target, it is tuned again with less time.
 // 2. The settings on that way and their longer runs get all seeds of the search, from the fastest.
 //    One passes if its mean difference, less the standard error, is within the tolerance.
 // 3. Fresh seeds must show on the test samples that it is harmless (analysis/verdict.h). They test

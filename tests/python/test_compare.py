@@ -92,7 +92,8 @@ class Comparisons(InFolder):
         keys = {"algorithm.kind": "allreduce", "workload.batch_size": 8 * count, "workload.micro_batch_size": 8}
         keys |= {"cluster.step_time": f"{10 * count} ms", "run.steps": int(row.steps), "optimizer.learning_rate": 0.4}
         with warned():
-            again, by_hand = consim.run(answer.recommended, **task), consim.run(RING, set={**keys, "seed": 1001}, **TASK)
+            again = consim.run(answer.recommended, **task)
+            by_hand = consim.run(RING, set={**keys, "seed": 1001}, **TASK)
         for result in (again, by_hand):  # the rate is constant, so a shorter run is the same
             self.assertEqual(result.evaluations.test_accuracy.iloc[-1], row["values"][0])
             self.assertAlmostEqual(result.simulated_seconds, answer.seconds, delta=1e-9)  # the clock's 1 ns

@@ -338,7 +338,7 @@ def test_each_idiom_keeps_its_bits_for_200_steps(name):
 
 
 def test_a_slow_step_is_recorded_only_in_a_long_run():
-    task = {"model": lambda: nn.Sequential(nn.Flatten(), nn.Linear(X[0].numel(), 8), nn.GELU()), "loss": F.cross_entropy}
+    task = {"model": lambda: nn.Sequential(nn.Linear(8, 8), nn.GELU()), "loss": F.cross_entropy}
     with mock.patch.object(replaying_worker, "SLOW_SECONDS", 0):
         short, long = (simulate(**task, set={"run.steps": steps})[1] for steps in (120, 400))
     assert short >= 1 > 2 * long
