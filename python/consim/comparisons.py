@@ -194,8 +194,11 @@ class _Host:
     """The `ComparisonHost` of run/compare/comparison.h."""
 
     def __init__(self, given: Mapping[str, Any], codes: Mapping[str, Any], headline: Headline) -> None:
-        self._given, self._codes, self._headline, self.progress = given, codes, headline, headline.set
+        self._given, self._codes, self._headline = given, codes, headline
         self._warn = sweeps.Warner(_engine.is_noise_of_trials)
+
+    def progress(self, fraction: float, state: str) -> None:
+        self._headline.set(fraction, state)
 
     def jobs(self) -> int:
         return int(self._given["forks"].jobs_of_call(self._given["executor"]))

@@ -16,7 +16,7 @@ import numpy
 from consim import _engine
 
 if TYPE_CHECKING:
-    from consim import built_in, callbacks
+    from consim import built_in, callbacks, comparisons
     from consim._backend import Backend as TorchBackend
     from consim._cost import operators
     from consim._gradients import worker
@@ -269,6 +269,16 @@ class Callbacks(Protocol):
     def on_evaluation(self, row: Row, nodes: tuple[Any, ...] | None, /) -> tuple[str, dict[str, float]]: ...
 
 
+class ComparisonHost(Protocol):
+    """Executes the trials of a comparison, as in run/compare/comparison.h."""
+
+    def execute(
+        self, arms: Mapping[str, tuple[str, str]], is_timing: bool, is_optional: bool, source: _engine.SweepRequest, /
+    ) -> bool: ...
+    def jobs(self) -> int: ...
+    def progress(self, fraction: float, state: str, /) -> None: ...
+
+
 if TYPE_CHECKING:
     # The other protocols are checked through the members that return them.
     _TASK: type[Task] = task.Task
@@ -282,3 +292,4 @@ if TYPE_CHECKING:
     _RULE_INSTANCES: type[RuleInstances] = rule_state.Instances
     _TENSOR_CALL: type[TensorCall] = tensor_calls.Call
     _CALLBACKS: type[Callbacks] = callbacks.Dispatcher
+    _COMPARISON_HOST: type[ComparisonHost] = comparisons._Host
