@@ -139,9 +139,10 @@ class Command(unittest.TestCase):
             printed.append(self.output(*CONSIM, *shlex.split(line)))
             self.assertEqual(self.notes, [], line)
         self.assertIn("2.31 s per step", printed[0])
-        self.assertIn("0.32 s per step", pathlib.Path("periods/period=10.log").read_text())
+        self.assertIn("0.34 s per step", pathlib.Path("periods/period=10.log").read_text())
         table = consim.sweep("periods.toml", output_dir="periods").table("simulated_seconds", "test_accuracy")
-        assert_allclose(table.simulated_seconds, [6 + 60 * 2.2, 6 + 6 * 2.2], rtol=1e-3)  # latency dominates
+        # Latency dominates. TCP's slow start adds up to seven round trips of 0.22 s.
+        assert_allclose(table.simulated_seconds - 0.22 * 3.5, [6 + 60 * 2.2, 6 + 6 * 2.2], atol=0.22 * 3.5)
         self.assertAlmostEqual(*table.test_accuracy, delta=0.02)
         for words in ("info regions.h5", "trace regions.h5 -o trace.json", "plot periods -o accuracy.svg"):
             self.output(os.environ["CONSIM_PROGRAM"], *words.split())
