@@ -114,29 +114,35 @@ void add_accumulation(Method& ddp, const GivenLength& given, const Overheads& ov
   }
 }
 
+Grid bits_for(const Overheads& overheads) {
+  const bool gains = overheads.transfer > std::max(overheads.latency / 4, kNegligible);
+  return grid("bits", gains ? Values{8, 32} : Values{32}, 8);
+}
+
+Scenario with_bits(const Scenario& base, const sim::RuleConfig& rule, double bits) {
+  AlgorithmConfig algorithm{rule};
+  if (bits == 8) algorithm.round.averaging.compression = sim::Int8{};
+  return with_algorithm(base, algorithm);
+}
+
 // Returns DiLoCo and Streaming DiLoCo. Their grids begin with the period.
 std::vector<Method> with_outer_steps(const Scenario& base, const Grid& periods, double steps,
                                      const Overheads& overheads) {
-  const bool gains = overheads.transfer > std::max(overheads.latency / 4, kNegligible);
-  const Grid bits = grid("bits", gains ? Values{8, 32} : Values{32}, 8);
+  const Grid bits = bits_for(overheads);
   const Grid rates = grid("outer_learning_rate", {0.4, 0.7, 1, 1.5}, 1, false);
   const Grid momenta = grid("outer_momentum", {0, 0.3, 0.5, 0.7, 0.9}, 0.5, false);
-  const auto with_bits = [&](const sim::RuleConfig& rule, double count) {
-    AlgorithmConfig algorithm{rule};
-    if (count == 8) algorithm.round.averaging.compression = sim::Int8{};
-    return with_algorithm(base, algorithm);
-  };
   // A fragment's average overlaps with a whole period, so no longer period saves time.
   const double fragment = overheads.latency + overheads.transfer / kFragments;
   const Grid streamed =
       grid("period", doublings(1, kNegligible * fragment, steps / (2 * kFragments)),
            steps / (kFewestRounds * kFragments));
   const auto diloco = [&](const Values& at) {
-    return with_bits(sim::DiLoCo::Config{static_cast<int>(at[0]), at[1], at[2]}, at[3]);
+    return with_bits(base, sim::DiLoCo::Config{static_cast<int>(at[0]), at[1], at[2]}, at[3]);
   };
   const auto streaming = [&](const Values& at) {
     const auto period = static_cast<int>(at[0]);
-    return with_bits(sim::StreamingDiLoCo::Config{period, at[1], at[2], kFragments, period}, at[3]);
+    return with_bits(base, sim::StreamingDiLoCo::Config{period, at[1], at[2], kFragments, period},
+                     at[3]);
   };
   return {tuned_over("diloco", "DiLoCo", {periods, rates, momenta, bits}, diloco),
           tuned_over("streaming-diloco", "Streaming DiLoCo", {streamed, rates, momenta, bits},
@@ -150,7 +156,7 @@ std::vector<Method> default_methods(const Scenario& base, const GivenLength& giv
   const Grid periods = grid("period", doublings(2, cost, steps / 2), steps / kFewestRounds);
   const auto local = [&](const Values& at) {
     const sim::LocalSgd::Config rule{.period = static_cast<int>(at[0]), .exact = true};
-    return with_algorithm(base, {rule});
+    return with_bits(base, rule, at[1]);
   };
   const auto gossip = [&](const Values&) {
     Scenario scenario = with_algorithm(base, {sim::Dsgd::Config{sim::Order::kCombineThenAdapt}});
@@ -160,8 +166,8 @@ std::vector<Method> default_methods(const Scenario& base, const GivenLength& giv
     return scenario;
   };
   std::vector<Method> all = with_outer_steps(base, periods, steps, overheads);
-  all.push_back(tuned_over("local", "Local SGD", {periods}, local));
-  all.push_back(tuned_over("ddp-then-local", "Post-local SGD", {periods},
+  all.push_back(tuned_over("local", "Local SGD", {periods, bits_for(overheads)}, local));
+  all.push_back(tuned_over("ddp-then-local", "Post-local SGD", {periods, bits_for(overheads)},
                            [&](const Values& at) { return after_ddp(local(at)); }));
   all.push_back(tuned_over("gossip", "Gossip", {}, gossip));
   if (std::holds_alternative<sim::Centralized::Config>(base.algorithm.rule) && base.phase.empty())

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <list>
 #include <map>
 #include <ranges>
 #include <set>
@@ -54,6 +55,15 @@ struct Candidate {
   }
 };
 
+/// A method that one seed has explored.
+struct Rival {
+  Tuner tuner;
+  Setting start;
+  double deadline = INFINITY;     ///< up to which it was explored
+  std::vector<Setting> way = {};  ///< the best setting for each time that was tried
+  double seconds = INFINITY;      ///< the least estimated time to the target
+};
+
 class MethodSearch {
  public:
   MethodSearch(const ComparisonDesign& design, Trials& trials, const SearchProgress& progress)
@@ -73,7 +83,7 @@ class MethodSearch {
     if (!std::ranges::contains(answer_.notes, note)) answer_.notes.push_back(note);
   }
 
-  // `share` is that of this method's search.
+  // `share` is that of this method's current stage.
   void report(const Method& method, double share) const {
     if (!progress_) return;
     const auto& rows = answer_.methods;
@@ -82,9 +92,9 @@ class MethodSearch {
         best != rows.end() && !design_.has_budget())
       state += fmt::format("; best so far: {}, {} s", best->method().name,
                            cell_text(best->cost.seconds));
-    progress_(
-        (static_cast<double>(rows.size()) + share) / static_cast<double>(design_.methods.size()),
-        state);
+    const std::size_t stages = design_.methods.size() * (design_.has_budget() ? 1 : 2);
+    progress_((static_cast<double>(rows.size() + explored_) + share) / static_cast<double>(stages),
+              state);
   }
   void report(const Method& method, const Tuner& tuner) const {
     report(method, tuner.spent() / (tuner.spent() + kTuningBudget / 2));
@@ -234,7 +244,7 @@ class MethodSearch {
   }
 
   // Stage 1. Returns the best setting for each time that was tried; a whole run may take `limit`.
-  std::vector<Setting> explore(Tuner& tuner, const Setting& start, double limit) {
+  std::vector<Setting> way_from(Tuner& tuner, const Setting& start, double limit) {
     const auto passes = [&](const Setting& one) { return tuner.score(one) >= bar_.target; };
     std::vector<Setting> way;
     const auto advance = [&](const Tuner::Fit& fit, double enough) {
@@ -259,6 +269,20 @@ class MethodSearch {
            advance(tuner.within(tuner.seconds(way.back()) / kGain), bar_.target)) {
     }
     return way;
+  }
+
+  // Explores a method further, for runs that would reach the target before the deadline.
+  void explore(Rival& rival, double deadline) {
+    rival.deadline = deadline;
+    const Setting start = rival.way.empty() ? rival.start : rival.way.back();
+    for (const Setting& setting : way_from(rival.tuner, start, deadline / earliest_share_)) {
+      rival.way.push_back(setting);
+      const auto stop = stop_of(rival.tuner, setting, {design_.base.seed});
+      if (!stop) continue;
+      const Candidate found = stopped(rival.tuner, setting, Candidate::kOneSeed, *stop);
+      rival.seconds = std::min(rival.seconds, found.seconds);
+      earliest_share_ = std::min(earliest_share_, share_at(setting, *stop));
+    }
   }
 
   // Stages 2 and 3: a best-first search. `row` has the best attempt so far, if any.
@@ -326,8 +350,11 @@ class MethodSearch {
 
   // Returns the method's fastest confirmed run, or else its best attempt. It gives up on settings
   // that would reach the target after the deadline.
-  MethodAnswer fastest_run(Tuner& tuner, MethodAnswer row, double deadline) {
-    const std::vector<Setting> way = explore(tuner, row.setting, deadline / earliest_share_);
+  MethodAnswer fastest_run(Rival& rival, MethodAnswer row, double deadline) {
+    if (std::isinf(rival.seconds) && deadline > kTieFactor * rival.deadline)
+      explore(rival, deadline);
+    Tuner& tuner = rival.tuner;
+    const std::vector<Setting>& way = rival.way;
     if (way.empty() && !row.measured) return ruled_out(tuner, row.setting);
     select(tuner, way, deadline, row);
     if (row.measured || row.attempts > 0) return row;
@@ -358,7 +385,10 @@ class MethodSearch {
     const MethodAnswer own =
         confirmed(reference, stop_of(tuner, reference, design_.search_seeds()), 0);
     earliest_share_ = share_at(reference, own.stop);
-    add_row(fastest_run(tuner, own, INFINITY));
+    Rival rival{tuner, reference};
+    explore(rival, INFINITY);
+    ++explored_;
+    add_row(fastest_run(rival, own, INFINITY));
   }
 
   void race_to_target() {
@@ -373,12 +403,20 @@ class MethodSearch {
       return kTieFactor *
              std::ranges::min_element(rows, {}, &MethodAnswer::time_to_target)->cost.seconds;
     };
-    for (const auto& [seconds, method] : others) {
+    const auto deadline = [&](double hoped) {
+      return design_.options.complete ? INFINITY : std::min(tie_limit(), kTieFactor * hoped);
+    };
+    std::list<Rival> rivals;
+    for (double hoped = INFINITY; const auto& [seconds, method] : others) {
       report(*method, 0);
-      Tuner tuner(design_, trials_, bar_);
-      add_row(fastest_run(tuner, {start_of(*method), MethodStatus::kNotShown},
-                          design_.options.complete ? INFINITY : tie_limit()));
+      Rival& rival = rivals.emplace_back(Tuner(design_, trials_, bar_), start_of(*method));
+      explore(rival, deadline(hoped));
+      ++explored_;
+      hoped = std::min(hoped, rival.seconds);
     }
+    rivals.sort([](const Rival& a, const Rival& b) { return a.seconds < b.seconds; });
+    for (Rival& rival : rivals)
+      add_row(fastest_run(rival, {rival.start, MethodStatus::kNotShown}, deadline(INFINITY)));
     std::ranges::stable_sort(rows, {}, [&](const MethodAnswer& row) {
       return std::tuple(row.time_to_target(), row.status,
                         row.measured ? -answer_.sign() * row.difference : 0);
@@ -513,7 +551,8 @@ class MethodSearch {
   const Method& baseline_;
   Numbers reference_scores_, reference_values_;  ///< final, by seed of the search and by fresh seed
   Bar bar_;
-  double earliest_share_ = 1;  ///< of its steps, after which a confirmed run has ended
+  std::size_t explored_ = 0;   ///< methods
+  double earliest_share_ = 1;  ///< of its steps, after which a run has reached the target
   std::vector<MethodAnswer> undecided_;
   ComparisonAnswer answer_;
 };

@@ -32,6 +32,7 @@ using results::ResultFile;
 using scenarios::Scenario;
 
 constexpr std::int64_t kTrainSamplesEvaluated = 2000;
+constexpr const char* kStatisticsKey = "run.batch_norm_statistics";
 constexpr std::int64_t kMaxValidationSamples = 5000;
 constexpr double kBytesPerParameter = 32;  // of each node: its model, optimizer and messages
 constexpr double kFlopsPerWorker = 2e7;    // of a gradient; with fewer, workers wait for each other
@@ -77,6 +78,13 @@ bool has_random_times(const Variant& variant) {
 std::string rate_label(double rate) {
   const std::string whole = fmt::format("{}", rate), rounded = fmt::format("{:.4g}", rate);
   return whole == rounded ? whole : rounded + "-" + short_hash(whole);
+}
+
+// The search's runs have validation samples, so the default metric is a score on those.
+results::Samples scored_samples(const ComparisonDesign& design) {
+  const std::string& metric = design.options.metric;
+  return metric.empty() ? results::Samples::kTest
+                        : measure_of(analysis::parse_quantity(metric)).samples;
 }
 
 const results::Groups kAnswerGroups = {"cluster", "evaluations", "node_evaluations",
@@ -195,8 +203,8 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
     for (scenarios::Phase& phase : first.scenario.phase)
       if (phase.algorithm) phase.algorithm->control = {};
   }
-  const ResultFile file = read_trial(
-      run({{{&plain, plain.first_variant()}, TrialKind::kTiming, design.base.seed}}).front());
+  const TrialRun whole{{&plain, plain.first_variant()}, TrialKind::kTiming, design.base.seed};
+  const ResultFile file = read_trial(run({whole}).front());
   const auto steps = static_cast<double>(file.summary.totals.steps_done);
   length_ = {file.summary.totals.steps_done,
              static_cast<double>(file.steps.back().step) / file.steps.back().epoch};
@@ -207,6 +215,9 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
   overheads_ = overheads_of(recorded_cluster(first.scenario, file), step_seconds_,
                             file.summary.totals.simulated_seconds / (steps * step_seconds_) - 1);
   collective_ = collective_of(first.scenario, file);
+  if (std::exchange(first.scenario.cluster.message_size, std::nullopt))  // it hides the buffers
+    first.name += " model";
+  has_buffers_ = read_trial(run({whole}).front()).cluster.buffer_bytes > 0;
   if (const auto* workload = std::get_if<scenarios::NetworkWorkload>(&design.base.workload)) {
     const std::int64_t samples =
         std::llround(length_.steps_per_epoch) * workload->batch_size * clients(design.base);
@@ -244,12 +255,16 @@ Scenario ComparisonTrials::scenario_for(const TrialRun& trial) const {
   if (kind == TrialKind::kTiming) return scenario;
   run.evaluate_every_epochs = 0;
   run.evaluate_every_steps = interval;
-  const std::string& metric = design_.options.metric;
-  const bool is_local = !metric.empty() && measure_of(analysis::parse_quantity(metric)).samples ==
-                                               results::Samples::kLocalTest;
-  run.evaluate_local_models = is_local ? sim::LocalModels::kAlways : sim::LocalModels::kNever;
+  run.evaluate_local_models = scored_samples(design_) == results::Samples::kLocalTest
+                                  ? sim::LocalModels::kAlways
+                                  : sim::LocalModels::kNever;
+  const bool needs_training_samples = kind == TrialKind::kTest || has_buffers_ ||
+                                      scored_samples(design_) == results::Samples::kOther;
   if (workload != nullptr && !scenario.given.contains("run.train_samples_evaluated"))
-    run.train_samples_evaluated = kTrainSamplesEvaluated;
+    run.train_samples_evaluated = needs_training_samples ? kTrainSamplesEvaluated : 0;
+  // DiLoCo can't do without new statistics, and they would be an advantage.
+  if (has_buffers_ && run.train_samples_evaluated >= 2 && !scenario.given.contains(kStatisticsKey))
+    run.batch_norm_statistics = scenarios::BatchNormStatistics::kRecompute;
   // The search reads no metrics of steps, but a control and estimates do.
   if (kind == TrialKind::kSearch && variant.coupling != Coupling::kBoth && interval > 2 &&
       run.estimates != scenarios::Estimates::kAlways) {
@@ -265,8 +280,10 @@ std::string ComparisonTrials::arm_of(const TrialRun& run) const {
   const std::string library = run.collective ? fmt::format(" {}", name_of(*run.collective)) : "";
   const std::string prefix = file_prefix(setting.variant().name + library);
   if (setting.length == 0) return prefix + "-whole-timing";
-  return fmt::format("{}-{}-lr{}-{}", prefix, setting.length, rate_label(setting.rate),
-                     kKinds.at(static_cast<std::size_t>(run.kind)));
+  const bool scores_more =
+      run.kind == TrialKind::kSearch && scored_samples(design_) == results::Samples::kOther;
+  return fmt::format("{}-{}-lr{}-{}{}", prefix, setting.length, rate_label(setting.rate),
+                     kKinds.at(static_cast<std::size_t>(run.kind)), scores_more ? "-train" : "");
 }
 
 fs::path ComparisonTrials::path_of(const TrialRun& run) const {
@@ -463,6 +480,8 @@ Measured ComparisonTrials::measure(const Setting& setting, const Seeds& seeds) {
     if (s > 0) continue;
     for (const RunCost& cost : costs) measured.first_seconds.push_back(cost.seconds);
     measured.notes = training.notes;
+    if (!variant.scenario.given.contains(kStatisticsKey))  // the buffers may be others
+      std::erase_if(measured.notes, [](auto& note) { return note.key == kStatisticsKey; });
     if (!is_shared) continue;
     // This training ran on another cluster.
     std::erase_if(measured.notes, [](auto& note) { return note.kind == base::NoteKind::kTimes; });

@@ -113,6 +113,7 @@ class ComparisonTrials final : public Trials {
   GivenLength length_;
   Overheads overheads_;
   double step_seconds_ = 0;
+  bool has_buffers_ = false;  ///< of the model, such as batch-norm statistics
   int cores_per_run_ = 1;
   double run_bytes_ = 3e8;  ///< a process with small data, and then the nodes
   std::string collective_;

@@ -64,7 +64,8 @@ constexpr std::array kChanges = {
         17,
         "a run's last step ends its round, limits on samples take a random subset, bytes count "
         "when they leave, NCCL's messages take ports in the order of sending, sparse averages are "
-        "gathered, DDP starts from equal nodes at no cost and has PyTorch's buckets, gloo runs two "
+        "gathered, DDP and DiLoCo start from equal nodes at no cost, DDP has PyTorch's buckets, "
+        "gloo runs two "
         "collectives at once and sends notices, each batch costs its own time, and Byzantine nodes "
         "don't forge the initial model"},
 };

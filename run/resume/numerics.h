@@ -37,9 +37,9 @@ std::string difference(std::string_view before, std::string_view now);
 /// Returns a result's numerics version: "version 2", or "version 1 and 2" if both contributed.
 std::string calculations_of(const results::RootAttributes& attributes);
 
-/// Returns whether a result's times include the average with which DDP starts, as before
-/// version 17.
-inline bool pays_for_ddp_start(const results::RootAttributes& attributes) {
+/// Returns whether a result's times include the average with which DDP or DiLoCo starts, as
+/// before version 17.
+inline bool pays_for_start(const results::RootAttributes& attributes) {
   return attributes.numerics_version < 17;
 }
 

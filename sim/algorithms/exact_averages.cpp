@@ -28,12 +28,13 @@ void ExactAverages::join(NodeId node, Tag tag, const ExchangePlan& plan, Outbox&
   const Exchange& what = plan.exchange(tag);
   if (what.delay > 0) delayed_[static_cast<std::size_t>(node)].pending.push_back({tag});
   if (tag.step < quorum_.next) return;
+  const bool is_initial = tag.step == 0 && is_opening_average(what);
   const Join intent{.tag = tag,
                     .variables = what.variables,
                     .parts = what.slice.count,
                     .weight = weight_ ? weight_(node, tag.step) : 1,
-                    .is_free = what.is_setup && tag.step == 0,
-                    .is_initial = tag.step == 0 && is_opening_average(what)};
+                    .is_free = is_initial && !what.is_download,
+                    .is_initial = is_initial};
   if (what.order == Order::kAdaptThenCombine && tag.step >= first_quorum_step_)
     quorum_.join(intent, outbox);
   else

@@ -50,8 +50,10 @@ class InRounds final : public Rule {
           {.order = Order::kCombineThenCompute, .exact = true, .is_setup = !is_like_fedavg_});
     averages_.mark(all, kind.first);
     if (ends_round) all.back().variables = all.back().variables | buffers_ | states_;
-    if (kind.first && !all.empty() && is_opening_average(all.front()))
+    if (kind.first && !all.empty() && is_opening_average(all.front())) {
       all.front().variables = all.front().variables | buffers_;
+      all.front().is_download |= is_like_fedavg_;
+    }
     return all;
   }
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override {

@@ -77,7 +77,10 @@ struct Exchange {
   /// Delay of an exact average in steps: nodes keep training, and apply the result at the end of
   /// the step that many steps later, or at the end of the phase.
   std::uint32_t delay = 0;
-  bool is_setup = false;  ///< whether an exact average is free in the first step of a run
+  bool is_setup = false;  ///< whether a first step that is left out still takes this average
+  /// An average of x before a run's first gradient is free, like DDP's broadcast of the initial
+  /// model, unless it stands for the download of a federated round.
+  bool is_download = false;
   bool operator==(const Exchange&) const = default;
 };
 

@@ -179,14 +179,17 @@ BOOST_AUTO_TEST_CASE(at_most_one_claim_in_twenty_is_false) {
 BOOST_AUTO_TEST_CASE(the_recommendation_is_close_to_the_best_of_all_settings) {
   for (const auto& [noise, least_gain] : {std::pair(0.0, -1.0), std::pair(0.3, -0.6)}) {
     std::vector<double> ratios;
+    double runs = 0;
     for (std::uint64_t number = 0; number < 60; ++number) {
       Table table(number, 3, noise);
       ratios.push_back(search_methods(table.design, table).methods.front().cost.seconds /
                        table.least_time(least_gain));
+      for (const auto& [setting, seed] : table.trained)
+        runs += static_cast<double>(setting.length) / kLength / 60;
     }
     std::ranges::sort(ratios);
     BOOST_TEST_MESSAGE("noise " << noise << ": median " << ratios[30] << ", 90 % " << ratios[54]
-                                << ", worst " << ratios.back());
+                                << ", worst " << ratios.back() << ", runs " << runs);
     BOOST_TEST(ratios[30] <= 1.05);
     BOOST_TEST(ratios[54] <= (noise == 0 ? kTieFactor : 1.25));
   }

@@ -189,6 +189,11 @@ class Items(UserSamples):
         return reach.of_dataset(self.dataset, self.collate_fn)
 
     def batch(self, indices: Tensor, place: Place | None = None) -> Any:
+        if self.collate is None and type(self.dataset) is torch_data.TensorDataset:
+            columns, copies = self.dataset.tensors, dict[torch.device, Tensor]()
+            if all(one.layout == torch.strided for one in columns):
+                self._check_pair(columns, f"{self._argument}: a sample is")
+                return [_rows(one, indices, copies).contiguous() for one in columns]
         items = self._items(indices)
         if self.collate is not None:
             return self.collate(items)

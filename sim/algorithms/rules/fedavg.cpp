@@ -36,7 +36,10 @@ std::vector<Exchange> FedAvg::exchanges(const StepKind& kind) const {
   std::vector<Exchange> exchanges;
   const VariableSet sent = buffers_ | kModel;
   if (kind.first)
-    exchanges.push_back({.variables = sent, .order = Order::kCombineThenCompute, .exact = true});
+    exchanges.push_back({.variables = sent,
+                         .order = Order::kCombineThenCompute,
+                         .exact = true,
+                         .is_download = true});
   if (kind.periodic) exchanges.push_back({.variables = sent, .exact = true});
   return exchanges;
 }
