@@ -3,9 +3,9 @@
     python bench/method_search.py FOLDER [TASK ...]
 
 It prints the table of docs/benchmarks.md. The folder keeps all results, so the script resumes. The random search and
-the judge use only consim.run. The search spends four fifths of its training on random settings with one seed, which
-both clusters share, and the rest on more seeds for each cluster's fastest. New seeds then time its three finalists and
-the recommendation alike: until their mean on the test set stays within the tolerance of the tuned DDP's.
+the judge use only consim.run. The search spends its training on random settings with one seed, and then gives its
+fastest ones more seeds. New seeds time its three finalists and the recommendation alike: until their mean on the test
+set stays within the tolerance of the tuned DDP's. The best finalist counts, which favors the random search.
 """
 
 from __future__ import annotations
@@ -195,17 +195,17 @@ def recommended(answer: consim.Comparison) -> Keys:
     return keys
 
 
-def judge(runs: Runs, folder: pathlib.Path, budget: float | None) -> None:
+def judge(runs: Runs, folder: pathlib.Path) -> None:
     task, reference = runs.task, tuned_ddp(runs)
     for label in task.clusters:
         cluster, code = CLUSTERS[label], {**task.code(), "metric": task.metric}
         answer = consim.compare(task.scenario, **code, set=cluster, output_dir=folder / runs.name, resume=True)
-        rivals = finalists(runs, reference, cluster, budget or 10 * answer.full_runs)
+        rivals = finalists(runs, reference, cluster, 10 * answer.full_runs)
         keys = recommended(answer)
         own = runs.times([keys], JUDGES, reference, {name: keys.get(name, cluster[name]) for name in cluster})[0]
         others = runs.times(rivals, JUDGES, reference, cluster)
         best = rivals[int(np.argmin(others))]
-        print(answer, *zip(others, rivals), sep="\n")
+        (folder / f"{runs.name}-{label}.txt").write_text("\n".join(map(str, [answer, *zip(others, rivals)])))
         print(
             f"| {runs.name} | {label} | `{answer.table.index[0]}` | {answer.seconds:.3g} | {own:.3g} "
             f"| `{best['algorithm']['kind']}` | {min(others):.3g} | {own / min(others):.2f} | {answer.full_runs:.0f} |",
@@ -217,10 +217,9 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folder", type=pathlib.Path)
     parser.add_argument("tasks", nargs="*", default=list(TASKS), help=", ".join(TASKS))
-    parser.add_argument("--budget", type=float, help="of the random settings, in runs of the scenario's length")
     options = parser.parse_args()
     warnings.simplefilter("ignore")
     options.folder.mkdir(parents=True, exist_ok=True)
     with concurrent.futures.ProcessPoolExecutor() as executor:
         for task_name in options.tasks:
-            judge(Runs(task_name, options.folder, executor), options.folder, options.budget)
+            judge(Runs(task_name, options.folder, executor), options.folder)

@@ -99,6 +99,16 @@ def images() -> Keys:
     return {"model": convolutional, "loss": F.cross_entropy, "train": train, "test": test}
 
 
+def autoencoder() -> nn.Module:
+    return nn.Sequential(nn.Linear(196, 32), nn.Tanh(), nn.Linear(32, 196))
+
+
+@functools.cache
+def reconstruction() -> Keys:
+    train, test = (fashion(split, count)[0].flatten(1) for split, count in (("train", 5000), ("t10k", 1000)))
+    return {"model": autoencoder, "loss": F.mse_loss, "train": (train, train), "test": (test, test)}
+
+
 TASKS = {
     "language": Task(
         {
@@ -125,5 +135,18 @@ TASKS = {
         "test_accuracy",
         1000,
         ("far", "slow"),
+    ),
+    "autoencoder": Task(
+        {
+            "topology": {"family": "ring", "nodes": 6},
+            "algorithm": {"kind": "allreduce"},
+            "workload": {"batch_size": 8},
+            "optimizer": {"kind": "adam", "learning_rate": {"peak": 0.005, "schedule": "wsd", "decay_fraction": 0.3}},
+            "run": {"steps": 80},
+        },
+        reconstruction,
+        "test_loss",
+        1000,
+        ("fast", "far"),
     ),
 }
