@@ -232,10 +232,18 @@ Cells part_cells(const Explanation& explanation, std::size_t most) {
   return lines;
 }
 
+std::string shell_word(const std::string& text) {
+  const auto is_plain = [](char one) {
+    return (one >= 'a' && one <= 'z') || (one >= 'A' && one <= 'Z') || (one >= '-' && one <= '9') ||
+           one == '_';
+  };
+  if (!text.empty() && std::ranges::all_of(text, is_plain)) return text;
+  return "'" + boost::replace_all_copy(base::printable(text), "'", "'\\''") + "'";
+}
+
 std::string set_options_text(const std::vector<std::string>& overrides) {
   std::string text;
-  for (const std::string& one : overrides)
-    text += "  --set '" + boost::replace_all_copy(base::printable(one), "'", "'\\''") + "'\n";
+  for (const std::string& one : overrides) text += "  --set " + shell_word(one) + '\n';
   return text;
 }
 

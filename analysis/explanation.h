@@ -58,6 +58,8 @@ Explanation explain(const results::ResultFile& file);
 std::string causes_text(const Explanation& explanation);
 /// Returns a header and a line for each of the `most` longest parts, and one for the rest.
 std::vector<std::vector<std::string>> part_cells(const Explanation& explanation, std::size_t most);
+/// Returns the text as one word of a POSIX shell.
+std::string shell_word(const std::string& text);
 /// Returns an indented line `--set 'key=value'` for each override, quoted for a POSIX shell.
 std::string set_options_text(const std::vector<std::string>& overrides);
 /// Returns the output of `consim explain`, without the notes.

@@ -39,7 +39,7 @@ def between(draw: random.Random, low: float, high: float) -> float:
 
 
 def random_algorithm(draw: random.Random, steps: int) -> Keys:
-    """Returns one of the algorithms that have rounds, with random hyperparameters."""
+    """Returns one of the synchronous algorithms that have rounds, with random hyperparameters."""
     period = round(between(draw, 1, steps / 3))
     bits = draw.choice([{}, {"compression": "int8"}])
     rate, momentum = between(draw, 0.4, 1.6), round(draw.uniform(0, 0.9), 2)
@@ -77,9 +77,11 @@ def setting(task: Task, algorithm: Keys, steps: int, rate: float) -> Keys:
     interval = period * math.ceil(interval / period) if period <= 2 * interval else interval
     schedule = {**task.scenario["optimizer"]["learning_rate"], "peak": rate}
     schedule["warmup_steps"] = round(schedule.get("warmup_steps", 0) * steps / task.steps)
-    topology = {"family": "one_peer_exponential", "nodes": task.scenario["topology"]["nodes"]}
-    lengths = {"run.steps": steps, "run.evaluate_every_steps": interval}
-    return {"algorithm": algorithm, "topology": topology, "optimizer.learning_rate": schedule, **lengths}
+    family = "complete" if algorithm["kind"] == "sparseloco" else "one_peer_exponential"
+    keys = {"algorithm": algorithm, "topology": {"family": family, "nodes": task.scenario["topology"]["nodes"]}}
+    if algorithm["kind"] == "dpa":  # it replaces the optimizer, and needs far larger rates
+        keys["optimizer"], schedule["peak"] = {"kind": "sgd"}, 20 * rate
+    return {**keys, "optimizer.learning_rate": schedule, "run.steps": steps, "run.evaluate_every_steps": interval}
 
 
 def random_settings(task: Task, rate: float) -> Iterator[Keys]:
@@ -176,6 +178,8 @@ def finalists(runs: Runs, reference: Keys, cluster: Keys, budget: float) -> list
             spent = sum(one["run.steps"] for one, curve in zip(settings, curves) if curve) / runs.task.steps
             if spent >= budget:
                 break
+    kinds = [one["algorithm"]["kind"] for one in settings]
+    assert set(kinds) == {kind for kind, curve in zip(kinds, curves) if curve}, "an algorithm never runs"
     seeds: Iterable[int] = [1]
     for count, more in (*STAGES, (FINALISTS, range(0))):
         seconds = runs.times(settings, seeds, reference, cluster)

@@ -41,6 +41,7 @@ target_compile_definitions(consim_run PRIVATE CONSIM_VERSION="${CONSIM_VERSION}"
 set_source_files_properties("${git_revision}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 consim_use_profile(consim_run support)
 
+consim_embed(programs consim::run::embedded_programs run/results/pytorch_method.h results/pytorch_method.py)
 # What is built on runs and on analysis/, for the command and Python alike: questions about time, sweeps, comparisons of
 # results, and consensus studies.
 consim_add_module(experiments
@@ -50,7 +51,8 @@ consim_add_module(experiments
     timing/remedies.h timing/suggested_keys.h timing/what_if.h
     batch/gpu_assignment.h batch/schedule.h batch/shared_folder.h batch/sweep_notes.h
     results/compared_runs.h results/continued_runs.h results/run_figure.h results/run_table.h results/time_to_target.h
-    results/exports.h results/grouping.h results/key_columns.h results/labels.h results/run_diff.h study/html_report.h
+    results/exports.h results/grouping.h results/key_columns.h results/labels.h results/run_diff.h results/pytorch_method.h
+    study/html_report.h
     answers/answer_files.h answers/criterion.h
     compare/built_in.h compare/comparison.h compare/design.h compare/lookahead.h compare/method.h compare/report.h
     compare/search.h compare/stored_trials.h compare/trials.h compare/tuner.h
@@ -61,7 +63,7 @@ consim_add_module(experiments
     batch/gpu_assignment.cpp
     batch/halving.cpp batch/plan.cpp batch/schedule.cpp batch/shared_folder.cpp batch/tuned_batch.cpp batch/tuning.cpp
     results/compared_runs.cpp results/continued_runs.cpp results/time_to_target.cpp
-    results/run_figure.cpp results/run_table.cpp
+    results/run_figure.cpp results/run_table.cpp results/pytorch_method.cpp "${programs}"
     results/exports.cpp results/grouping.cpp results/key_columns.cpp results/labels.cpp results/run_diff.cpp
     answers/answer_files.cpp answers/criterion.cpp study/html_report.cpp
     compare/built_in.cpp compare/comparison.cpp compare/design.cpp compare/lookahead.cpp compare/method.cpp

@@ -112,6 +112,7 @@ int run_comparison(const CompareOptions& options) try {
   print_line(fmt::format(
       "Wrote recommended.toml, comparison.svg, comparison.tex and comparison.json to {}.",
       options.folder));
+  print_text(report.export_line);
   return kDone;
 } catch (const StageInterrupted& signal) {
   print_note("consim: to continue, run the same command again");

@@ -34,6 +34,8 @@ void print_joint_file(const std::string& file, std::size_t runs, std::vector<std
 
 int print_exports(const run::ExportRequest& request) {
   const run::Exported done = export_results(request, print_one_note);
+  if (!request.pytorch.empty())
+    print_line(request.pytorch + "  its first lines show how to use it");
   if (!request.model.empty()) print_exported_model(request, done);
   for (const auto& [folder, names] : done.tables)
     print_line(fmt::format("{}  {}", folder, base::joined(names, ", ")));
@@ -48,8 +50,11 @@ int print_exports(const run::ExportRequest& request) {
 Command export_command(CLI::App& program) {
   const auto options = std::make_shared<run::ExportRequest>();
   CLI::App* app = program.add_subcommand(
-      "export", "Export results as CSV, HDF5 or TensorBoard logs, or export a trained model");
-  app->add_option("results", options->results, "result files, or folders of them")->required();
+      "export",
+      "Export results as CSV, HDF5 or TensorBoard logs, or export a trained model or a method");
+  app->add_option("results", options->results,
+                  "result files, or folders of them; with --pytorch, one result or scenario")
+      ->required();
   app->add_option("--csv", options->csv,
                   "output folder; each result gets a subfolder with steps.csv and other tables");
   app->add_option("--hdf5", options->hdf5,
@@ -59,6 +64,9 @@ Command export_command(CLI::App& program) {
   app->add_option("--model", options->model,
                   "output file for the trained model: NAME.npz for arrays, "
                   "NAME.pt for TorchScript");
+  app->add_option(
+      "--pytorch", options->pytorch,
+      "output file NAME.py, which trains with the method under torchrun, without consim");
   app->add_option("--node", options->node,
                   "export this node's model instead of the averaged model");
   app->add_flag("--overwrite", options->overwrite, "replace existing files");
@@ -68,7 +76,8 @@ Command export_command(CLI::App& program) {
       "  consim export results/ --hdf5 all.h5\n"
       "  consim export ring.h5 --csv tables\n"
       "  consim run quickstart -o trained.h5\n"
-      "  consim export trained.h5 --model trained.npz");
+      "  consim export trained.h5 --model trained.npz\n"
+      "  consim export quickstart --pytorch method.py");
   return {app, [options] { return print_exports(*options); }};
 }
 

@@ -20,7 +20,7 @@ class Explanation:
 
     Attributes:
         simulated_seconds: The time of the run.
-        once_seconds: The part of it that a longer run doesn't repeat, such as DiLoCo's initial all-reduce.
+        once_seconds: The part of it that a longer run doesn't repeat, such as FedAvg's first download.
         causes: Seconds by cause, such as "compute" or "latency", the longest first.
         parts: The parts of the critical path by cause and node or link, the longest first.
         links: The bytes and the utilization of each link, the busiest first.

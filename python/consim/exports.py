@@ -17,7 +17,7 @@ class Export:
     """The output of `consim.export`.
 
     Attributes:
-        paths: The model, the CSV files, the HDF5 file and the TensorBoard folders that were written, in this order.
+        paths: The model, the CSV files, the HDF5 file, the TensorBoard folders and the method, in this order.
         keys: The scenario keys that describe the runs in the HDF5 file.
         step: The step after which the exported model was stored; None if no model was exported.
         input_mean: The mean of each channel, if the exported model's inputs are (byte - mean) / deviation.
@@ -38,10 +38,11 @@ def export(
     hdf5: str | os.PathLike[str] | None = None,
     tensorboard: str | os.PathLike[str] | None = None,
     model: str | os.PathLike[str] | None = None,
+    pytorch: str | os.PathLike[str] | None = None,
     node: int | None = None,
     overwrite: bool = False,
 ) -> Export:
-    """Exports results as CSV, HDF5 or TensorBoard logs, or exports a trained model, like `consim export`.
+    """Exports results as CSV, HDF5 or TensorBoard logs, or a trained model or a method, like `consim export`.
 
     Args:
         results: `Result` objects, sweeps, result files, or folders of them. Skipped files cause a warning.
@@ -50,6 +51,8 @@ def export(
         tensorboard: A folder in which each result gets a subfolder with its event file.
         model: A file for the trained model of one result: NAME.npz for arrays, or NAME.pt for a built-in model as
             TorchScript.
+        pytorch: A file NAME.py that trains with the method of one result or scenario file under torchrun, without
+            consim (docs/real-cluster.md).
         node: Export this node's model instead of the averaged model. The run needs `output.models = "all"`.
         overwrite: Replace existing files.
 
@@ -57,24 +60,26 @@ def export(
         The paths that were written, and the normalization that the model's inputs need.
 
     Raises:
-        InputError: No output is given, an output exists, a file isn't a result, or the result has no such model.
+        InputError: No output is given, an output exists, a file isn't a result, the result has no such model, or its
+            method can't be exported.
 
     Example:
         >>> done = consim.export(consim.run("quadratic-ring"), csv="tables", overwrite=True)
         >>> "steps.csv" in [path.name for path in done.paths]
         True
     """
-    for name, one in {"model": model, "csv": csv, "hdf5": hdf5, "tensorboard": tensorboard}.items():
+    given = {"model": model, "csv": csv, "hdf5": hdf5, "tensorboard": tensorboard, "pytorch": pytorch}
+    for name, one in given.items():
         if one is not None and not isinstance(one, (str, os.PathLike)):
             raise _engine.InputError(f"{name}: found {type(one).__name__}; expected the path to write to")
         if one == "":
             warn_caller(f"{name} has no effect, since it is empty; expected the path to write to")
-    outputs = [os.fspath(one or "") for one in (model, csv, hdf5, tensorboard)]
+    outputs = [os.fspath(one or "") for one in given.values()]
     node = None if node is None else operator.index(node)
     tables, logs, keys, step, mean, deviation = _engine.export(
         some_paths_of(results), outputs, node, bool(overwrite), warn_caller
     )
-    paths = [pathlib.Path(one) for one in (model, *tables, hdf5, *logs) if one]
+    paths = [pathlib.Path(one) for one in (model, *tables, hdf5, *logs, pytorch) if one]
     return Export(paths, keys, step if model else None, mean, deviation)
 
 

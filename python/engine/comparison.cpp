@@ -67,7 +67,7 @@ std::pair<std::string, std::string> compare(const scenarios::SweepRequest& sweep
   };
   const run::ComparisonReport report =
       compare_methods(design, sweep.directory, {execute_trials, jobs, progress});
-  return {report.text, report.json};
+  return {report.text + report.export_line, report.json};
 }
 
 }  // namespace

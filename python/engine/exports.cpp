@@ -84,14 +84,15 @@ void bind_exports(nb::module_& module) {
         run::write_report({results, output, labels, overwrite}, notes_to(warn));
       },
       "results"_a, "output"_a, "labels"_a, "overwrite"_a, "warn"_a);
-  // `outputs` are the model, the CSV folder, the HDF5 file and the TensorBoard folder.
+  // `outputs` are the model, the CSV folder, the HDF5 file, the TensorBoard folder and the method.
   module.def(
       "export",
       [](const std::vector<string>& results, const std::vector<string>& outputs,
          std::optional<std::int64_t> node, bool overwrite, nb::handle warn) {
-        const run::Exported done = run::export_results(
-            {results, outputs.at(0), outputs.at(1), outputs.at(2), outputs.at(3), node, overwrite},
-            notes_to(warn));
+        const run::Exported done =
+            run::export_results({results, outputs.at(0), outputs.at(1), outputs.at(2),
+                                 outputs.at(3), node, overwrite, outputs.at(4)},
+                                notes_to(warn));
         nb::list tables;
         for (const auto& [folder, names] : done.tables)
           for (const string& name : names) tables.append(folder + '/' + name);

@@ -2,7 +2,7 @@
 //
 //   ddp                 gradient accumulation: 1, 2, 4, … mini-batches in a step
 //   gossip              D-SGD on the one-peer exponential graph, overlapped with the computation
-//   local               local SGD: the period
+//   local               local SGD: the period, and 8 or 32 bits
 //   ddp-then-local      the same after DDP in the first phase
 //   diloco              the period, the outer rate and momentum, and 8 or 32 bits
 //   streaming-diloco    the same, with four fragments that each overlap with a whole period

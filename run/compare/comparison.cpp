@@ -6,12 +6,14 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
+#include "analysis/explanation.h"
 #include "analysis/svg.h"
 #include "base/c_locale.h"
 #include "run/answers/answer_files.h"
 #include "run/compare/built_in.h"
 #include "run/compare/lookahead.h"
 #include "run/compare/report.h"
+#include "run/results/pytorch_method.h"
 
 namespace consim::run {
 namespace {
@@ -56,14 +58,19 @@ ComparisonReport compare_methods(const ComparisonDesign& given, const fs::path& 
   const ComparisonFindings found{design, trials, answer,
                                  with_other_libraries(design, trials, answer)};
   const MethodAnswer& best = found.best();
-  write_own(folder / "recommended.toml", kComparison,
-            recommendation(summary_of(found), trials.scenario_of(best.setting, best.stop)));
+  const scenarios::Scenario recommended = trials.scenario_of(best.setting, best.stop);
+  const fs::path file = folder / "recommended.toml";
+  write_own(file, kComparison, recommendation(summary_of(found), recommended));
   write_own(folder / "comparison.tex", kComparison, latex_of(found));
   write_own(folder / "comparison.svg", kComparison, draw(figure_of(found)));
   write_own(folder / "comparison.json", kComparison, json_of(found));
   Lines below = tuned_lines(answer);
   below.append_range(caveats_of(found));
-  return {answer_text(summary_of(found), table_of(found), below), json_of(found)};
+  const std::string next =
+      fmt::format("To train with {} on a real cluster: consim export {} --pytorch method.py\n",
+                  best.method().name, analysis::shell_word(fs::proximate(file).string()));
+  return {answer_text(summary_of(found), table_of(found), below), json_of(found),
+          obstacles_to_export(recommended).empty() ? next : ""};
 }
 
 }  // namespace consim::run

@@ -27,8 +27,9 @@
 namespace consim::run {
 
 struct ComparisonReport {
-  std::string text;  ///< the sentences, the table and the caveats, for a terminal
-  std::string json;  ///< the object that docs/json.md describes
+  std::string text;         ///< the sentences, the table and the caveats, for a terminal
+  std::string json;         ///< the object that docs/json.md describes
+  std::string export_line;  ///< with the command that exports the recommendation, if that can be
 };
 
 /// What the command or Python does for a comparison.

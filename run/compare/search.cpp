@@ -59,7 +59,7 @@ struct Candidate {
 struct Rival {
   Tuner tuner;
   Setting start;
-  double deadline = INFINITY;     ///< up to which it was explored
+  double limit = 0;               ///< the time of a whole run up to which it was explored
   std::vector<Setting> way = {};  ///< the best setting for each time that was tried
   double seconds = INFINITY;      ///< the least estimated time to the target
 };
@@ -273,9 +273,9 @@ class MethodSearch {
 
   // Explores a method further, for runs that would reach the target before the deadline.
   void explore(Rival& rival, double deadline) {
-    rival.deadline = deadline;
+    rival.limit = deadline / earliest_share_;
     const Setting start = rival.way.empty() ? rival.start : rival.way.back();
-    for (const Setting& setting : way_from(rival.tuner, start, deadline / earliest_share_)) {
+    for (const Setting& setting : way_from(rival.tuner, start, rival.limit)) {
       rival.way.push_back(setting);
       const auto stop = stop_of(rival.tuner, setting, {design_.base.seed});
       if (!stop) continue;
@@ -351,7 +351,8 @@ class MethodSearch {
   // Returns the method's fastest confirmed run, or else its best attempt. It gives up on settings
   // that would reach the target after the deadline.
   MethodAnswer fastest_run(Rival& rival, MethodAnswer row, double deadline) {
-    if (std::isinf(rival.seconds) && deadline > kTieFactor * rival.deadline)
+    const double slack = rival.way.empty() ? 1 : kTieFactor;
+    if (std::isinf(rival.seconds) && deadline / earliest_share_ > slack * rival.limit)
       explore(rival, deadline);
     Tuner& tuner = rival.tuner;
     const std::vector<Setting>& way = rival.way;

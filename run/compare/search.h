@@ -5,7 +5,8 @@
 //
 // The target is the tuned baseline's final score at the given length, minus the tolerance. A run's
 // time to the target ends at the evaluation from which it stays there. The baseline looks for its
-// own fastest run first, and the others follow from the quickest per step, in three stages:
+// own fastest run first, in three stages. The others all take the first stage, from the quickest
+// per step, and then the other two, from the most promising:
 //
 // 1. One seed tunes the method (tuner.h) at the given length, and if it misses the target, with as
 //    much time as could still win. While it meets the target, it is tuned again with less time.

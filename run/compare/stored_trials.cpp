@@ -17,6 +17,8 @@
 #include "base/option_names.h"
 #include "run/answers/answer_files.h"
 #include "run/assembly/assemble.h"
+#include "run/inputs/input_files.h"
+#include "run/inputs/stored_run.h"
 #include "run/result_header.h"
 #include "run/timing/retiming.h"
 #include "scenarios/loading/load.h"
@@ -41,6 +43,13 @@ std::string short_hash(const std::string& text) {
   base::Hash64 hash;
   hash.add_bytes(text.data(), text.size());
   return fmt::format("{:08x}", hash.value() >> 32);
+}
+
+// An edited table of latencies makes another cluster.
+std::string cluster_hash(const scenarios::ClusterConfig& cluster) {
+  Scenario alone;
+  alone.cluster = cluster;
+  return short_hash(scenarios::value_of(alone, "cluster") + input_fingerprints(alone));
 }
 
 // The name of a point with axes isn't one for an arm, and it may be too long.
@@ -81,10 +90,19 @@ std::string rate_label(double rate) {
 }
 
 // The search's runs have validation samples, so the default metric is a score on those.
-results::Samples scored_samples(const ComparisonDesign& design) {
+results::Measure measure_for(const ComparisonDesign& design) {
   const std::string& metric = design.options.metric;
-  return metric.empty() ? results::Samples::kTest
-                        : measure_of(analysis::parse_quantity(metric)).samples;
+  return measure_of(analysis::parse_quantity(metric.empty() ? "test_loss" : metric));
+}
+
+bool scores_local_models(const ComparisonDesign& design) {
+  return measure_for(design).samples == results::Samples::kLocalTest;
+}
+
+// The generalization gap has no direction, and needs both sets.
+bool may_score_training_samples(const ComparisonDesign& design) {
+  const results::Measure measure = measure_for(design);
+  return measure.samples == results::Samples::kOther || measure.better == results::Better::kNeither;
 }
 
 const results::Groups kAnswerGroups = {"cluster", "evaluations", "node_evaluations",
@@ -193,8 +211,7 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
                                    ExecuteTrials execute)
     : design_(design),
       folder_(std::move(folder)),
-      cluster_folder_(folder_ /
-                      ("cluster-" + short_hash(scenarios::value_of(design.base, "cluster")))),
+      cluster_folder_(folder_ / ("cluster-" + cluster_hash(design.base.cluster))),
       execute_(std::move(execute)) {
   Method plain = design.methods.front();
   Variant& first = plain.variants[plain.first_variant()];
@@ -233,6 +250,15 @@ ComparisonTrials::ComparisonTrials(const ComparisonDesign& design, fs::path fold
   }
 }
 
+// Only the baseline's model was looked at.
+bool ComparisonTrials::may_have_buffers(const Variant& variant) const {
+  const auto model_of = [](const Scenario& scenario) {
+    const auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
+    return workload != nullptr ? std::optional(workload->model) : std::nullopt;
+  };
+  return has_buffers_ || model_of(variant.scenario) != model_of(design_.methods.front().scenario());
+}
+
 Scenario ComparisonTrials::scenario_for(const TrialRun& trial) const {
   const auto& [setting, kind, seed, collective] = trial;
   const Variant& variant = setting.variant();
@@ -255,15 +281,15 @@ Scenario ComparisonTrials::scenario_for(const TrialRun& trial) const {
   if (kind == TrialKind::kTiming) return scenario;
   run.evaluate_every_epochs = 0;
   run.evaluate_every_steps = interval;
-  run.evaluate_local_models = scored_samples(design_) == results::Samples::kLocalTest
-                                  ? sim::LocalModels::kAlways
-                                  : sim::LocalModels::kNever;
-  const bool needs_training_samples = kind == TrialKind::kTest || has_buffers_ ||
-                                      scored_samples(design_) == results::Samples::kOther;
+  run.evaluate_local_models =
+      scores_local_models(design_) ? sim::LocalModels::kAlways : sim::LocalModels::kNever;
+  const bool has_buffers = may_have_buffers(variant);
+  const bool needs_training_samples =
+      kind == TrialKind::kTest || has_buffers || may_score_training_samples(design_);
   if (workload != nullptr && !scenario.given.contains("run.train_samples_evaluated"))
     run.train_samples_evaluated = needs_training_samples ? kTrainSamplesEvaluated : 0;
   // DiLoCo can't do without new statistics, and they would be an advantage.
-  if (has_buffers_ && run.train_samples_evaluated >= 2 && !scenario.given.contains(kStatisticsKey))
+  if (has_buffers && run.train_samples_evaluated >= 2 && !scenario.given.contains(kStatisticsKey))
     run.batch_norm_statistics = scenarios::BatchNormStatistics::kRecompute;
   // The search reads no metrics of steps, but a control and estimates do.
   if (kind == TrialKind::kSearch && variant.coupling != Coupling::kBoth && interval > 2 &&
@@ -280,10 +306,15 @@ std::string ComparisonTrials::arm_of(const TrialRun& run) const {
   const std::string library = run.collective ? fmt::format(" {}", name_of(*run.collective)) : "";
   const std::string prefix = file_prefix(setting.variant().name + library);
   if (setting.length == 0) return prefix + "-whole-timing";
-  const bool scores_more =
-      run.kind == TrialKind::kSearch && scored_samples(design_) == results::Samples::kOther;
+  // Runs that evaluate more than usual can't share a name with those of another metric.
+  const char* more = run.kind == TrialKind::kTiming ? ""
+                     : scores_local_models(design_) ? "-local"
+                     : run.kind == TrialKind::kSearch && !may_have_buffers(setting.variant()) &&
+                             may_score_training_samples(design_)
+                         ? "-train"
+                         : "";
   return fmt::format("{}-{}-lr{}-{}{}", prefix, setting.length, rate_label(setting.rate),
-                     kKinds.at(static_cast<std::size_t>(run.kind)), scores_more ? "-train" : "");
+                     kKinds.at(static_cast<std::size_t>(run.kind)), more);
 }
 
 fs::path ComparisonTrials::path_of(const TrialRun& run) const {
@@ -473,6 +504,10 @@ Measured ComparisonTrials::measure(const Setting& setting, const Seeds& seeds) {
     results::Groups groups = kAnswerGroups;
     groups.merge(analysis::groups_of({design_.options.metric}).value_or(results::Groups()));
     const ResultFile training = read_trial(trained[s], groups), timing = read_trial(timed[s]);
+    if (measure_of(criterion_.metric).samples == results::Samples::kTest &&
+        !training.evaluations.empty() && std::isnan(training.evaluations.front().test_loss))
+      design_.options.reject("metric", "there is no test set on which to confirm the methods",
+                             "pass test=, or compare train_loss");
     if (!std::isfinite(measured.values.emplace_back(values_of(training, setting)).back())) continue;
     const std::vector<RunCost> costs = costs_of(setting, variant.scenario, training, timing);
     for (std::size_t i = 0; i < costs.size(); ++i)
@@ -505,6 +540,15 @@ Scenario ComparisonTrials::scenario_of(const Setting& setting, std::size_t stop)
   Scenario scenario = scenario_for({setting, TrialKind::kTest, 0});
   scenario.cluster = setting.variant().scenario.cluster;
   scenario.seed = design_.fresh_seeds().front();
+  // Only the run knows the caller's optimizer and data, and whether its buffers are statistics.
+  const ResultFile file = read_trial(path_of({setting, TrialKind::kTest, scenario.seed}), {});
+  const Scenario stored = StoredRun(file).scenario();
+  scenario.optimizer = stored.optimizer;
+  if (auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
+      workload != nullptr && std::holds_alternative<models::GivenData>(workload->dataset))
+    workload->dataset = std::get<scenarios::NetworkWorkload>(stored.workload).dataset;
+  if (std::ranges::contains(file.notes, kStatisticsKey, &base::Note::key))
+    scenario.run.batch_norm_statistics = scenarios::BatchNormStatistics::kAverage;
   if (const std::int64_t steps = evaluation_steps(setting)[stop]; steps < setting.steps())
     scenario.run.stop_when.steps = steps;
   return scenario;

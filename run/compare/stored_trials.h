@@ -99,6 +99,7 @@ class ComparisonTrials final : public Trials {
   const Series& scores_of(const TrialRun& run);
 
  private:
+  bool may_have_buffers(const Variant& variant) const;
   scenarios::Scenario scenario_for(const TrialRun& run) const;
   std::string arm_of(const TrialRun& run) const;
   /// Executes those of the runs that this call hasn't yet, and returns the results' paths.

@@ -17,9 +17,11 @@
 #include "base/option_names.h"
 #include "models/files/npy_file.h"
 #include "models/module_file.h"
+#include "run/inputs/scenario_source.h"
 #include "run/inputs/shareable.h"
 #include "run/inputs/stored_run.h"
 #include "run/results/grouping.h"
+#include "run/results/pytorch_method.h"
 #include "scenarios/loading/load.h"
 #include "sim/record/joint_file.h"
 #include "sim/record/tensorboard_log.h"
@@ -91,6 +93,35 @@ void export_model(const ExportRequest& request, const Notify& note, Exported& do
   done.step = model.step;
   done.input_mean = model_input<std::vector<double>>(model, "input_mean");
   done.input_deviation = model_input<std::vector<double>>(model, "input_deviation");
+}
+
+// A result knows the size of its data, which may be gone or may have come from Python.
+std::string method_of(const std::string& file, const Notify& note) {
+  if (is_result_file(file)) {
+    const results::ResultFile result = results::read_groups(file, {"steps"});
+    std::optional<double> steps_per_epoch;
+    if (!result.steps.empty() && result.steps.back().step > 0)
+      steps_per_epoch = static_cast<double>(result.steps.back().step) / result.steps.back().epoch;
+    return pytorch_method(StoredRun(result).scenario(), steps_per_epoch);
+  }
+  std::vector<std::string> notes;
+  const scenarios::Scenario scenario = load_any(file, {}, notes, note);
+  std::ranges::for_each(notes, note);
+  return pytorch_method(scenario);
+}
+
+void export_method(const ExportRequest& request, const Notify& note) {
+  const std::string option = base::spelled({"--pytorch", "pytorch"});
+  if (request.results.size() > 1)
+    throw base::InputError({.key = option,
+                            .what = fmt::format("found {} sources", request.results.size()),
+                            .allowed = "expected one, since a file holds one method"});
+  if (!request.pytorch.ends_with(".py"))
+    throw base::InputError({.key = option,
+                            .what = fmt::format("found \"{}\"", request.pytorch),
+                            .allowed = "expected NAME.py"});
+  analysis::write_file(request.pytorch, method_of(request.results.front(), note),
+                       request.overwrite);
 }
 
 /// A result, and the folder that it is written to.
@@ -228,16 +259,17 @@ void export_tensorboard(const ExportRequest& request, const Notify& note, Export
 
 Exported export_results(const ExportRequest& request, const Notify& note) {
   if (request.model.empty() && request.csv.empty() && request.hdf5.empty() &&
-      request.tensorboard.empty())
+      request.tensorboard.empty() && request.pytorch.empty())
     throw base::InputError(
         {.key = "export",
          .what = "there is nothing to write",
-         .allowed = base::spelled({"pass --csv, --hdf5, --tensorboard or --model",
-                                   "pass csv=, hdf5=, tensorboard= or model="})});
+         .allowed = base::spelled({"pass --csv, --hdf5, --tensorboard, --model or --pytorch",
+                                   "pass csv=, hdf5=, tensorboard=, model= or pytorch="})});
   if (request.node && request.model.empty())
     note(base::no_effect({base::spelled({"--node", "node"})}, "no model is exported"));
   if (!request.hdf5.empty()) analysis::require_new_file(request.hdf5, request.overwrite);
   Exported done;
+  if (!request.pytorch.empty()) export_method(request, note);
   if (!request.model.empty()) export_model(request, note, done);
   if (!request.csv.empty()) export_csv(request, note, done);
   if (!request.hdf5.empty()) export_hdf5(request, note, done);

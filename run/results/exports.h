@@ -1,4 +1,5 @@
-// Converts results for other tools: to CSV, one HDF5 file, TensorBoard logs, a model or a trace.
+// Converts results for other tools: to CSV, one HDF5 file, TensorBoard logs, a model, a method or a
+// trace.
 //
 //   export_results({.results = {"results/"}, .csv = "tables"}, print).tables.front().folder
 //
@@ -22,6 +23,7 @@ struct ExportRequest {
   std::string model = {}, csv = {}, hdf5 = {}, tensorboard = {};
   std::optional<std::int64_t> node = {};  ///< its model replaces the averaged model
   bool overwrite = false;
+  std::string pytorch = {};  ///< for pytorch_method.h, whose source may also be a scenario
 };
 
 struct Exported {

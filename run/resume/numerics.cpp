@@ -64,10 +64,9 @@ constexpr std::array kChanges = {
         17,
         "a run's last step ends its round, limits on samples take a random subset, bytes count "
         "when they leave, NCCL's messages take ports in the order of sending, sparse averages are "
-        "gathered, DDP and DiLoCo start from equal nodes at no cost, DDP has PyTorch's buckets, "
-        "gloo runs two "
-        "collectives at once and sends notices, each batch costs its own time, and Byzantine nodes "
-        "don't forge the initial model"},
+        "gathered, all algorithms but FedAvg get the initial model at no cost, DDP has PyTorch's "
+        "buckets, gloo runs two collectives at once and sends notices, each batch costs its own "
+        "time, and Byzantine nodes don't forge the initial model"},
 };
 static_assert(kChanges.back().version == base::kNumericsVersion, "each version needs a row");
 

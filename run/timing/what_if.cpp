@@ -61,7 +61,7 @@ std::int64_t once_ns(const scenarios::Scenario& stored, const results::ResultFil
     if (has_initial_average(algorithm_of(stored, i)))  // the timeline ends too early
       return Retiming(file).with({}).once.count();
   const auto rule = rule_of(algorithm_of(stored, 0));
-  if (!pays_for_start(file.summary.attributes) && !sim::is_asynchronous(rule->mixing()) &&
+  if (!pays_for_start(file.summary.attributes) &&
       std::ranges::none_of(rule->exchanges({.first = true}), &sim::Exchange::is_download))
     return 0;
   return has_initial_average(algorithm_of(stored, 0)) ? first_collective_ns(file) : 0;

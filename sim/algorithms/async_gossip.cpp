@@ -221,7 +221,7 @@ RuleStep AsyncGossip::rule_step(NodeId node, std::uint32_t step) const {
 
 void AsyncGossip::begin_step(NodeId node, std::uint32_t step, Outbox& outbox) {
   if (step == 0 && std::holds_alternative<MeanExchanges>(exchanges_))
-    outbox.join({.tag = {0, 0}});
+    outbox.join({.tag = {0, 0}, .is_free = true});
   else
     compute(node, step, outbox);
 }

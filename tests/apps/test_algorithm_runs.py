@@ -67,18 +67,18 @@ timing_only = true
 
     def test_averages_that_come_later_are_hidden_behind_computing(self):
         steps, period, rounds = 23, 4, 6  # the last step ends a round of three
-        average = (self.seconds(f'kind = "diloco", period = {period}') - steps * 0.01) / (1 + rounds)
+        average = (self.seconds(f'kind = "diloco", period = {period}') - steps * 0.01) / rounds
         self.assertGreater(average, 0.01)  # more than a step, and less than the next three
         streaming = f'kind = "streaming_diloco", fragments = 1, period = {period}, delay = '
-        # The first and the last average aren't hidden. The one before the last is due after two steps, before the last step.
-        waiting = 2 * average + (average - 2 * 0.01)
+        # The last average isn't hidden. The one before the last is due after two steps, before the last step.
+        waiting = average + (average - 2 * 0.01)
         self.assertAlmostEqual(self.seconds(streaming + "3"), waiting + steps * 0.01, places=9)  # as written: in ns
         # With an average in each step, they follow one another. Each is of 40 kB, on a ring of 8.
         always = 'kind = "streaming_diloco", fragments = 200, period = 1, delay = 100'
-        self.assertAlmostEqual(self.seconds(always), average + 0.01 + steps * 14 * 0.001005, places=9)
+        self.assertAlmostEqual(self.seconds(always), 0.01 + steps * 14 * 0.001005, places=9)
         # A quarter of the model is sent in less time, which is latency and the quarter.
         parts = 'kind = "streaming_diloco", fragments = 4, period = 4, delay = 0'
-        quarter = (self.seconds(parts) - average - steps * 0.01) / rounds
+        quarter = (self.seconds(parts) - steps * 0.01) / rounds
         latency = 14 * 0.001  # of a ring of 8
         self.assertAlmostEqual(quarter - latency, (average - latency) / 4, places=9)
 

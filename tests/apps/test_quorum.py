@@ -74,8 +74,7 @@ class Quorum(program.ProgramTest):
             ring = "cluster.network.collective=ring"
             return self.result(algorithm + ",quorum=0.6", outage, ring, words=["--overwrite"])
 
-        for algorithm in ("kind='fedavg',period=2", "kind='diloco',period=2",
-                          "kind='decoupled_diloco',period=2,fragments=2"):
+        for algorithm in ("kind='fedavg',period=2", "kind='local_sgd',exact=true,period=2,weights='samples'"):
             with self.subTest(algorithm):
                 during, after = offline_from("1 ms", algorithm), offline_from("22 ms", algorithm)
                 numpy.testing.assert_array_equal(during["x"], after["x"])

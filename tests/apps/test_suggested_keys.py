@@ -162,7 +162,7 @@ class Links(test_explain.Runs):
 
 class PaidOnce(test_explain.Runs):
     def test_it_is_the_time_that_a_run_of_twice_the_length_does_not_repeat(self) -> None:
-        kinds = ("diloco", "decoupled_diloco", "slowmo", "local_sgd")
+        kinds = ("fedavg", "diloco", "decoupled_diloco", "local_sgd")
         algorithms = [f'algorithm={{kind="{kind}",period=5}}' for kind in kinds]
         algorithms += [
             ALL_REDUCE,

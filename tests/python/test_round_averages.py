@@ -129,7 +129,7 @@ class Loop:
     """The nodes' parameters and optimizers, and the time and the bytes so far."""
 
     def __init__(self, task, optimizer=torch.optim.SGD, has_server=False, is_sampled=False, charges_opening=True):
-        self.charges_opening = charges_opening  # false if the first average precedes the training, as DDP's does
+        self.charges_opening = charges_opening  # only FedAvg's first average is a download
         self.task, self.has_server, self.is_sampled = task, has_server, is_sampled
         self.x, self.time, self.bytes = task.start(), 0, 0
         self.dense = sum(task.sizes) * task.element_bytes
@@ -293,13 +293,14 @@ def test_eight_bits_more_than_halve_the_time_on_a_slow_network_and_barely_change
 )
 def test_diloco_equals_a_loop_in_parameters_time_and_bytes(way, has_server):
     result = QUADRATIC.run({"algorithm": {**DILOCO, **WAYS[way]}, **(SERVER if has_server else {})})
-    rounds(Loop(QUADRATIC, has_server=has_server), WAYS[way], NESTEROV).assert_equals(result)
+    rounds(Loop(QUADRATIC, has_server=has_server, charges_opening=False), WAYS[way], NESTEROV).assert_equals(result)
 
 
 @pytest.mark.parametrize("way", ["int8", "top_k with feedback"])
 def test_diloco_with_adamw_equals_a_loop_for_a_model_of_several_tensors_on_both_backends(way):
     keys = {"algorithm": {**DILOCO, **WAYS[way]}, "optimizer.kind": "adamw", "optimizer.epsilon": 1e-3}
-    loop = rounds(Loop(PERCEPTRON, functools.partial(torch.optim.AdamW, eps=1e-3)), WAYS[way], NESTEROV)
+    adamw = functools.partial(torch.optim.AdamW, eps=1e-3)
+    loop = rounds(Loop(PERCEPTRON, adamw, charges_opening=False), WAYS[way], NESTEROV)
     for arguments in ({"backend": "host"}, DEVICE):
         loop.assert_equals(PERCEPTRON.run(keys, **arguments))
 
@@ -369,7 +370,7 @@ def test_buckets_of_bfloat16_overlap_with_the_backward_pass_like_buckets_of_half
 
 @pytest.mark.parametrize("way, delay", [("int8 with feedback", 0), ("top_k with feedback", 2), ("clipping", 2)])
 def test_streaming_diloco_treats_each_fragment_separately(way, delay):
-    loop, half, pending = Loop(QUADRATIC), DIMENSION // 2, {}
+    loop, half, pending = Loop(QUADRATIC, charges_opening=False), DIMENSION // 2, {}
     averages = [Average(loop, **WAYS[way], sizes=[half]) for _ in range(2)]
     loop.x[:] = anchor = averages[0].opening(loop.x)
     momentum, kept = torch.zeros_like(anchor), 0.5 if delay else 0

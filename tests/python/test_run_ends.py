@@ -50,9 +50,9 @@ class LastRound(unittest.TestCase):
 
     def test_each_round_that_begins_is_paid_for(self) -> None:
         average = 2 * (NODES - 1) * MEGABYTE
-        self.assertEqual(end_of(run(DILOCO, {"run.steps": 99}))[2], 3 * average)  # one before the first step
+        self.assertEqual(end_of(run(DILOCO, {"run.steps": 99}))[2], 2 * average)
         phases = [{"until": 0.3}, {"algorithm": {**DILOCO, "period": 40}}]  # 50 + 10, and 3 × 40 + 20 steps
-        self.assertEqual(end_of(run(DILOCO, {"phase": phases}))[2], (3 + 5) * average)
+        self.assertEqual(end_of(run(DILOCO, {"phase": phases}))[2], (2 + 5) * average)  # one opens the second phase
 
     def test_a_delayed_average_is_not_counted_again_by_a_short_last_round(self) -> None:
         """Without learning after step 10, the last round has nothing to add to the first one's mean."""

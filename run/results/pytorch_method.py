@@ -1,0 +1,354 @@
+"""Trains with a method that `consim export --pytorch` has written into METHOD, at the end of this file.
+
+It needs only PyTorch. Start your program with torchrun, and call `init_process_group` with gloo or NCCL first:
+
+    run = method.Run(model)
+    while not run.done:
+        x, y = next(batches)  # run.batch_size samples of this rank's data
+        loss(run.module(x), y).backward()
+        run.step()
+    run.finish()  # every rank now has the averaged model
+"""
+
+from __future__ import annotations
+
+import bisect
+import concurrent.futures
+import functools
+import inspect
+import itertools
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+import torch
+import torch.distributed as dist
+from torch import Tensor, nn
+from torch.nn.parallel import DistributedDataParallel
+from torch.optim import Optimizer
+
+
+class Run:
+    """The training of one rank. All ranks must make the same calls, and they start from the model of rank 0.
+
+    Args:
+        model: The model, on its device and not wrapped in DistributedDataParallel.
+        optimizer: An optimizer of the model, if the simulation had `optimizer=`. The method sets the learning rate of
+            its first group, and the other groups keep their ratios to that.
+        scheduler: If the simulation had `scheduler=`, a function of the optimizer and the schedule's number of steps
+            that returns the scheduler.
+        statistics_from: If the method recomputes batch-norm statistics, batches that `finish` reads once for that, as
+            for `torch.optim.swa_utils.update_bn`. About 2,000 samples that represent all ranks' data suffice.
+
+    Attributes:
+        batch_size: The number of samples for each call of `module`.
+        module: The model for the next forward pass. In steps that average gradients, it is wrapped.
+        steps_done: The number of optimizer steps so far. With gradient accumulation, each takes several batches.
+
+    Raises:
+        ValueError: The number of ranks isn't the method's, or an argument that it needs is missing.
+    """
+
+    def __init__(
+        self,
+        model: nn.Module,
+        optimizer: Optimizer | None = None,
+        scheduler: Callable[[Optimizer, int], Any] | None = None,
+        statistics_from: Iterable[Any] | None = None,
+    ) -> None:
+        _check_arguments(model, optimizer, scheduler, statistics_from)
+        self.model, self.batch_size, self.steps_done = model, int(METHOD["batch_size"]), 0
+        self._parameters = [one for one in model.parameters() if one.requires_grad]
+        self._sizes, self._device = [one.numel() for one in self._parameters], self._parameters[0].device
+        self.optimizer = optimizer or _optimizer_of(self._parameters)
+        self._ratios = [group["lr"] / self.optimizer.param_groups[0]["lr"] for group in self.optimizer.param_groups]
+        self._set_rate()
+        self.scheduler = scheduler(self.optimizer, METHOD["schedule_steps"]) if scheduler else None
+        self._statistics_from = statistics_from
+        self._ddp: DistributedDataParallel | None = _wrapped(model)  # it broadcasts the initial model
+        if not any("ddp" in phase for phase in METHOD["phases"]):
+            self._ddp = None
+        self._background = _Background(self._device)
+        self._batches_done, self._is_together = 0, True
+        self._anchor = self._velocity = torch.zeros(0, device=self._device)  # of the outer optimizer
+        self._pending: list[tuple[int, int, Callable[[], Tensor]]] = []  # the step that it is due in, and its fragment
+        self._begin_step()
+
+    @property
+    def done(self) -> bool:
+        return bool(self.steps_done == METHOD["steps"])
+
+    @property
+    def module(self) -> nn.Module:
+        if self._ddp is None or "ddp" not in self._phase:
+            return self.model
+        self._ddp.require_backward_grad_sync = self._batches_done + 1 == METHOD["accumulation"]
+        return self._ddp
+
+    @torch.no_grad()
+    def step(self) -> None:
+        """Follows each `backward`. It replaces clipping, the steps of the optimizer and the scheduler, and `zero_grad`."""
+        if self.done:
+            raise RuntimeError("the run is done; call finish()")
+        self._batches_done = (self._batches_done + 1) % METHOD["accumulation"]
+        if self._batches_done > 0:
+            return
+        for one in self._parameters if METHOD["accumulation"] > 1 else ():
+            if one.grad is not None:
+                one.grad /= METHOD["accumulation"]
+        if METHOD["clip_norm"]:
+            nn.utils.clip_grad_norm_(self._parameters, METHOD["clip_norm"])
+        self.optimizer.step()
+        self.optimizer.zero_grad()
+        if self.scheduler:
+            self.scheduler.step()
+        self._is_together = "ddp" in self._phase
+        if gossip := self._phase.get("gossip"):
+            self._end_gossip(gossip)
+        if rounds := self._phase.get("rounds"):
+            self._end_round(rounds)
+        self.steps_done += 1
+        if not self.done:
+            if not self.scheduler:
+                self._set_rate()
+            self._begin_step()
+
+    @torch.no_grad()
+    def finish(self) -> None:
+        """Gives every rank the mean of the models and of their buffers, which is the model that consim evaluates."""
+        if not self.done:
+            raise RuntimeError(f"the run has taken only {self.steps_done} of its {METHOD['steps']} steps")
+        self._average_models()
+        if self._statistics_from is not None:
+            torch.optim.swa_utils.update_bn(self._statistics_from, self.model, self._device)
+        stored = self.model.state_dict().keys()
+        if buffers := [one for name, one in self.model.named_buffers() if name in stored and one.is_floating_point()]:
+            _write(buffers, _mean(_read(buffers)))
+
+    def state_dict(self) -> dict[str, Any]:
+        """Returns this rank's state, with its model and optimizer. Ranks differ, so each must save its own."""
+        return {
+            "progress": (self.steps_done, self._batches_done, self._is_together),
+            "model": self.model.state_dict(),
+            "gradients": [one.grad for one in self._parameters],
+            "optimizer": self.optimizer.state_dict(),
+            "scheduler": self.scheduler.state_dict() if self.scheduler else None,
+            "outer": (self._anchor, self._velocity),
+            "pending": [(due, fragment, result()) for due, fragment, result in self._pending],
+        }
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        """Continues from a `state_dict` of this rank. The position in your data is yours to restore."""
+        for _, _, result in self._pending:
+            result()
+        copied = functools.partial(Tensor.to, device=self._device, copy=True)
+        self.steps_done, self._batches_done, self._is_together = state["progress"]
+        self.model.load_state_dict(state["model"])
+        for one, gradient in zip(self._parameters, state["gradients"], strict=True):
+            one.grad = None if gradient is None else copied(gradient)
+        self.optimizer.load_state_dict(state["optimizer"])
+        if self.scheduler:
+            self.scheduler.load_state_dict(state["scheduler"])
+        self._anchor, self._velocity = map(copied, state["outer"])
+        self._pending = [(due, fragment, functools.partial(copied, one)) for due, fragment, one in state["pending"]]
+
+    @property
+    def _phase(self) -> dict[str, Any]:
+        return next(phase for phase in reversed(METHOD["phases"]) if phase["begin"] <= self.steps_done)
+
+    def _set_rate(self) -> None:
+        knots = METHOD["rates"]
+        after = bisect.bisect_left(knots, self.steps_done, key=lambda knot: knot[0])
+        (begin, first), (end, last) = knots[max(0, after - 1)], knots[after]
+        rate = last + (first - last) * (end - self.steps_done) / max(1, end - begin)
+        for group, ratio in zip(self.optimizer.param_groups, self._ratios, strict=True):
+            group["lr"] = ratio * rate
+
+    def _average_models(self) -> None:
+        if not self._is_together:
+            _write(self._parameters, _mean(_read(self._parameters)))
+        self._is_together = True
+
+    def _begin_step(self) -> None:
+        phase = self._phase
+        if self.steps_done == phase["begin"]:
+            if phase["begins_with_average"]:
+                self._average_models()
+            if "ddp" in phase and self.steps_done > 0:  # the ranks would drift apart with different states
+                self.optimizer.state.clear()
+            if "rounds" in phase:  # the anchor must be equal on all ranks
+                self._anchor = _read(self._parameters) * phase["begins_with_average"]
+                if phase["rounds"]["momentum"] and not len(self._velocity):
+                    self._velocity = torch.zeros_like(self._anchor)
+        if gossip := phase.get("gossip"):
+            mix = functools.partial(_mixed, gossip, self.steps_done - phase["begin"])
+            if gossip["order"] == "combine_then_compute":
+                _write(self._parameters, mix(_read(self._parameters)))
+            elif gossip["order"] == "combine_then_adapt":
+                change = self._background.start(lambda x: mix(x) - x, _read(self._parameters))
+                self._pending.append((self.steps_done, 0, change))
+
+    def _end_gossip(self, gossip: dict[str, Any]) -> None:
+        if gossip["order"] == "adapt_then_combine":
+            _write(self._parameters, _mixed(gossip, self.steps_done - self._phase["begin"], _read(self._parameters)))
+        elif gossip["order"] == "combine_then_adapt":
+            _write(self._parameters, _read(self._parameters) + self._pending.pop()[2]())
+
+    def _end_round(self, rounds: dict[str, Any]) -> None:
+        """Starts to average a fragment's pseudo-gradient if a round ends, and applies the averages that are due."""
+        step, age = self.steps_done, self.steps_done - self._phase["begin"]
+        due = min(step + rounds["delay"], max(step, rounds["all_due_from"]))
+        if ((age + 1) % rounds["period"] == 0 or step + 1 == self._phase["end"]) and due < METHOD["steps"]:
+            fragment = age // rounds["period"] % rounds["fragments"]
+            part = self._part(fragment, rounds)
+            mean: Callable[[Tensor], Tensor] = _mean
+            if rounds["int8_block"]:
+                mean = functools.partial(_int8_mean, blocks=_blocks(self._sizes, part, rounds["int8_block"]))
+            delta = self._anchor[part] - _read(self._parameters)[part]
+            result = self._background.start(mean, delta) if rounds["delay"] else functools.partial(mean, delta)
+            self._pending.append((due, fragment, result))
+        while self._pending and self._pending[0][0] == step:
+            _, fragment, result = self._pending.pop(0)
+            self._outer_step(self._part(fragment, rounds), result(), rounds)
+
+    def _part(self, fragment: int, rounds: dict[str, Any]) -> slice:
+        return slice(*(k * len(self._anchor) // rounds["fragments"] for k in (fragment, fragment + 1)))
+
+    def _outer_step(self, part: slice, delta: Tensor, rounds: dict[str, Any]) -> None:
+        """With a rate of 1 and no momentum, it is the plain average of local SGD."""
+        if momentum := rounds["momentum"]:
+            velocity = self._velocity[part].mul_(momentum).add_(delta)
+            delta = delta + momentum * velocity if rounds["nesterov"] else velocity
+        self._anchor[part] -= rounds["rate"] * delta
+        x = _read(self._parameters)
+        x[part] = torch.lerp(self._anchor[part], x[part], rounds["local_weight"])
+        _write(self._parameters, x)
+        self._is_together = rounds["fragments"] == 1 and not rounds["local_weight"]
+
+
+class _Background:
+    """Communicates while the rank computes. One thread keeps the calls in the same order on all ranks."""
+
+    def __init__(self, device: torch.device) -> None:
+        self._thread = concurrent.futures.ThreadPoolExecutor(1)
+        self._stream = torch.cuda.Stream(device) if device.type == "cuda" else None
+
+    def start(self, work: Callable[[Tensor], Tensor], values: Tensor) -> Callable[[], Tensor]:
+        """Returns a function that waits for the result."""
+        if self._stream is None:
+            return self._thread.submit(work, values).result
+        side, main = self._stream, torch.cuda.current_stream(values.device)
+        ready = main.record_event()
+
+        def on_stream() -> Tensor:
+            with torch.cuda.stream(side):
+                side.wait_event(ready)
+                result = work(values)
+                result.record_stream(main)
+                side.synchronize()
+                return result
+
+        return self._thread.submit(on_stream).result
+
+
+def _check_arguments(model: nn.Module, optimizer: Any, scheduler: Any, statistics_from: Any) -> None:
+    if dist.get_world_size() != METHOD["ranks"]:
+        raise ValueError(f"the method is for {METHOD['ranks']} ranks, but there are {dist.get_world_size()}")
+    if isinstance(model, DistributedDataParallel):
+        raise ValueError("model: pass the model itself, since Run wraps it where the method needs that")
+    if optimizer is None and METHOD["optimizer"] is None:
+        raise ValueError("optimizer: the simulation had a custom optimizer, so pass the same")
+    if scheduler is not None and len({rate for _, rate in METHOD["rates"]}) > 1:
+        raise ValueError("scheduler: the method has its own learning rate schedule")
+    has_statistics = any(isinstance(one, nn.modules.batchnorm._BatchNorm) for one in model.modules())
+    if has_statistics and METHOD["recomputes_statistics"] and statistics_from is None:
+        raise ValueError("statistics_from: the method recomputes batch-norm statistics at the end, so pass a DataLoader")
+
+
+def _optimizer_of(parameters: Sequence[Tensor]) -> Optimizer:
+    name, options = METHOD["optimizer"]
+    spared = [one for one in parameters if one.dim() <= 1 and not METHOD["decays_norms_and_biases"]]
+    decayed = [one for one in parameters if one.dim() > 1 or METHOD["decays_norms_and_biases"]]
+    return getattr(torch.optim, name)([{"params": decayed}, {"params": spared, "weight_decay": 0}], lr=1, **options)
+
+
+def _wrapped(model: nn.Module) -> DistributedDataParallel:
+    """Each rank keeps its own buffers. PyTorch 2.13 has renamed that option."""
+    is_new = "forward_sync_buffers" in inspect.signature(DistributedDataParallel).parameters
+    options: dict[str, Any] = {"forward_sync_buffers" if is_new else "broadcast_buffers": False}
+    return DistributedDataParallel(model, **options)
+
+
+def _read(tensors: Sequence[Tensor]) -> Tensor:
+    return torch.cat([one.detach().flatten() for one in tensors])
+
+
+@torch.no_grad()
+def _write(tensors: Sequence[Tensor], values: Tensor) -> None:
+    for one, part in zip(tensors, values.split([one.numel() for one in tensors]), strict=True):
+        one.copy_(part.view_as(one))
+
+
+def _mean(values: Tensor) -> Tensor:
+    dist.all_reduce(values)
+    return values.div_(dist.get_world_size())
+
+
+def _mixed(gossip: dict[str, Any], age: int, x: Tensor) -> Tensor:
+    """Returns this rank's row of WX, after the gossip rounds of a step."""
+    rank, ranks = dist.get_rank(), dist.get_world_size()
+    others = [(rank + distance) % ranks for distance in range(1, ranks)]
+    for number in range(age * gossip["rounds"], (age + 1) * gossip["rounds"]):
+        w = gossip["weights"][number % len(gossip["weights"])]
+        received = {sender: torch.empty_like(x) for sender in w[rank] if sender != rank}
+        # With gloo, the notice of a receive would queue behind our own message if the sends came first.
+        calls = [dist.P2POp(dist.irecv, one, sender) for sender, one in received.items()]
+        calls += [dist.P2POp(dist.isend, x, receiver) for receiver in others if rank in w[receiver]]
+        for work in dist.batch_isend_irecv(calls) if calls else ():
+            work.wait()
+        mixed = torch.zeros_like(x)
+        for sender, weight in w[rank].items():
+            mixed.add_(received.get(sender, x), alpha=weight)
+        x = mixed
+    return x
+
+
+def _blocks(sizes: Sequence[int], part: slice, length: int) -> list[list[int]]:
+    """Returns the lengths of the blocks that each rank averages. A block shares a scale, and is within one tensor."""
+    blocks: list[list[int]] = [[] for _ in range(dist.get_world_size())]
+    edges = [min(max(edge, part.start), part.stop) - part.start for edge in itertools.accumulate(sizes, initial=0)]
+    for begin, end in itertools.pairwise(edges):
+        for first in range(begin, end, length):
+            blocks[first * len(blocks) // edges[-1]].append(min(length, end - first))
+    return blocks
+
+
+def _int8_mean(values: Tensor, blocks: list[list[int]]) -> Tensor:
+    """Each rank receives its blocks from all others, averages them in full precision, and quantizes them again."""
+    rank, size, device = dist.get_rank(), values.element_size(), values.device
+    width = -(-max(sum(own) + size * len(own) for own in blocks) // size) * size  # aligns the scales
+
+    def block_of_each(owner: int) -> Tensor:
+        lengths = torch.tensor(blocks[owner], dtype=torch.int64, device=device)
+        return torch.repeat_interleave(lengths, output_size=sum(blocks[owner]))
+
+    def encoded(part: Tensor, owner: int) -> Tensor:
+        index = block_of_each(owner)
+        scales = part.new_zeros(len(blocks[owner])).scatter_reduce_(0, index, part.abs(), "amax") / 127
+        codes = (part / scales[index]).nan_to_num_().round_().clamp_(-127, 127).to(torch.int8)
+        message = torch.cat([scales.view(torch.int8), codes])
+        return nn.functional.pad(message, (0, width - len(message)))
+
+    def decoded(messages: Tensor, owner: int) -> Tensor:
+        index, begin = block_of_each(owner), size * len(blocks[owner])
+        return messages.view(values.dtype)[..., index] * messages[..., begin : begin + len(index)]
+
+    sent = torch.stack([encoded(part, owner) for owner, part in enumerate(values.split(list(map(sum, blocks))))])
+    received = torch.empty_like(sent)
+    dist.all_to_all_single(received, sent)
+    dist.all_gather(list(sent), encoded(decoded(received, rank).mean(0), rank))
+    return torch.cat([decoded(message, owner) for owner, message in enumerate(sent)])
+
+
+# The learning rate is linear between the (step, rate) of "rates". A phase covers the steps from "begin" to before
+# "end". "weights" has the mixing matrices of consecutive gossip rounds, and each row maps senders to their weights.
+METHOD: dict[str, Any] = {}
