@@ -16,6 +16,7 @@ import functools
 import hashlib
 import json
 import math
+import multiprocessing
 import pathlib
 import random
 import tomllib
@@ -98,6 +99,7 @@ def random_settings(task: Task, rate: float) -> Iterator[Keys]:
 def execute(name: str, keys: Keys) -> Keys | None:
     """Returns the run's curve, or None if it diverges or its algorithm rejects the task."""
     task = TASKS[name]
+    warnings.simplefilter("ignore")
     quick = {"run.train_samples_evaluated": 0, "run.evaluate_local_models": "never"}
     try:
         result = consim.run(task.scenario, **task.code(), set={**quick, **keys}, threads=1, progress=False)
@@ -224,6 +226,6 @@ if __name__ == "__main__":
     options = parser.parse_args()
     warnings.simplefilter("ignore")
     options.folder.mkdir(parents=True, exist_ok=True)
-    with concurrent.futures.ProcessPoolExecutor() as executor:
+    with concurrent.futures.ProcessPoolExecutor(mp_context=multiprocessing.get_context("spawn")) as executor:
         for task_name in options.tasks:
             judge(Runs(task_name, options.folder, executor), options.folder)

@@ -18,7 +18,7 @@ from torch.nn import functional as F
 Keys = dict[str, Any]
 
 FASHION = pathlib.Path("/usr/share/datasets/fashion-mnist")
-CONTEXT, CHARACTERS = 8, " abcdefghijklmnopqrstuvwxyz.,\"()"
+CONTEXT, CHARACTERS = 8, ' abcdefghijklmnopqrstuvwxyz.,"()'
 
 
 def cluster(step: str, model: str, bandwidth: str, latency: str) -> Keys:

@@ -42,13 +42,15 @@ set_source_files_properties("${git_revision}" PROPERTIES SKIP_UNITY_BUILD_INCLUS
 consim_use_profile(consim_run support)
 
 consim_embed(programs consim::run::embedded_programs run/results/pytorch_method.h results/pytorch_method.py)
+consim_embed(probe consim::run::embedded_probe run/timing/probe.h timing/probe.py)
+
 # What is built on runs and on analysis/, for the command and Python alike: questions about time, sweeps, comparisons of
 # results, and consensus studies.
 consim_add_module(experiments
   HEADERS
     batch/halving.h batch/plan.h batch/tuned_batch.h batch/tuning.h
     timing/calibration.h timing/measured_steps.h timing/nccl_tests.h timing/step_profile.h timing/topology_ranking.h
-    timing/remedies.h timing/suggested_keys.h timing/what_if.h
+    timing/probe.h timing/remedies.h timing/suggested_keys.h timing/what_if.h
     batch/gpu_assignment.h batch/schedule.h batch/shared_folder.h batch/sweep_notes.h
     results/compared_runs.h results/continued_runs.h results/run_figure.h results/run_table.h results/time_to_target.h
     results/exports.h results/grouping.h results/key_columns.h results/labels.h results/run_diff.h results/pytorch_method.h
@@ -59,7 +61,7 @@ consim_add_module(experiments
     study/answer.h study/choice.h study/clock.h study/design.h study/presentation.h study/study.h
   SOURCES
     timing/calibration.cpp timing/measured_steps.cpp timing/nccl_tests.cpp timing/step_profile.cpp
-    timing/remedies.cpp timing/suggested_keys.cpp timing/topology_ranking.cpp timing/what_if.cpp
+    timing/probe.cpp "${probe}" timing/remedies.cpp timing/suggested_keys.cpp timing/topology_ranking.cpp timing/what_if.cpp
     batch/gpu_assignment.cpp
     batch/halving.cpp batch/plan.cpp batch/schedule.cpp batch/shared_folder.cpp batch/tuned_batch.cpp batch/tuning.cpp
     results/compared_runs.cpp results/continued_runs.cpp results/time_to_target.cpp

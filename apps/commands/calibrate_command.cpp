@@ -13,6 +13,7 @@
 #include "apps/terminal/print.h"
 #include "run/inputs/scenario_source.h"
 #include "run/timing/calibration.h"
+#include "run/timing/probe.h"
 #include "scenarios/loading/load.h"
 
 namespace consim::apps {
@@ -68,7 +69,20 @@ Json calibration_json(const run::Calibration& found) {
   return result;
 }
 
+int calibrate_from_probe(const CalibrateOptions& options) {
+  const run::ProbedCluster found = run::probed_cluster(options.scenario);
+  if (!options.output.empty()) analysis::write_file(options.output, found.toml, options.overwrite);
+  if (options.json)
+    print_json(calibration_json({{}, found.differences, {}, {}}));
+  else
+    print_text(found.toml + "\n" + measurement_table(found.checks.rows, found.differences));
+  return kDone;
+}
+
 int calibrate(const CalibrateOptions& options) {
+  if (options.measured.empty()) return calibrate_from_probe(options);
+  if (!options.output.empty() && options.keys.empty())
+    throw base::InputError(base::Problem{.key = "--output", .what = "requires --fit"});
   const scenarios::NamedText source = run::read_any(options.scenario, print_one_note);
   const auto with = [&](const std::vector<std::string>& more) {
     std::vector<std::string> all = options.overrides;
@@ -111,16 +125,19 @@ Command calibrate_command(CLI::App& program) {
   const auto options = std::make_shared<CalibrateOptions>();
   CLI::App* app = program.add_subcommand(
       "calibrate", "Compare simulated and measured step times, and fit cluster parameters");
-  app->add_option("scenario", options->scenario, "scenario file, or result file")->required();
-  app->add_option("--measured", options->measured,
-                  "CSV file of measured step times, with a column for each key that varies, or the "
-                  "output of all_reduce_perf from nccl-tests")
+  app->add_option("scenario", options->scenario,
+                  "scenario or result file; without --measured, the output of the probe")
       ->required();
-  CLI::Option* fit =
-      add_repeated_option(*app, "--fit", options->keys, "a key of [cluster] to fit; repeatable");
-  add_repeated_option(*app, "--set", options->overrides, "override a key: --set topology.nodes=8");
-  app->add_option("-o,--output", options->output, "write the scenario with the fitted values here")
-      ->needs(fit);
+  CLI::Option* measured = app->add_option(
+      "--measured", options->measured,
+      "CSV file of measured step times, with a column for each key that varies, or the "
+      "output of all_reduce_perf from nccl-tests");
+  add_repeated_option(*app, "--fit", options->keys, "a key of [cluster] to fit; repeatable")
+      ->needs(measured);
+  add_repeated_option(*app, "--set", options->overrides, "override a key: --set topology.nodes=8")
+      ->needs(measured);
+  app->add_option("-o,--output", options->output,
+                  "write the scenario with the fitted values here, or the probe's [cluster] table");
   app->add_flag("--overwrite", options->overwrite, "replace an existing output");
   app->add_flag("--json", options->json, "print one JSON object");
   app->footer(
@@ -129,7 +146,9 @@ Command calibrate_command(CLI::App& program) {
       "errors, so short and long steps have equal weight. No model is trained.\n\n"
       "Example, with a file whose header is topology.nodes,step_seconds:\n"
       "  consim calibrate mine.toml --measured steps.csv --fit cluster.network.latency \\\n"
-      "    --fit cluster.network.bandwidth -o fitted.toml");
+      "    --fit cluster.network.bandwidth -o fitted.toml\n\n"
+      "Example, with the output of the program that consim init probe.py writes:\n"
+      "  consim calibrate probe.json -o cluster.toml");
   return {app, [options] { return calibrate(*options); }};
 }
 

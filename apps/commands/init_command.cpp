@@ -11,6 +11,7 @@
 #include "apps/terminal/print.h"
 #include "base/errors.h"
 #include "base/joined.h"
+#include "run/timing/probe.h"
 #include "scenarios/loading/examples.h"
 #include "scenarios/loading/key_docs.h"
 
@@ -89,16 +90,21 @@ void require_new(const fs::path& file) {
     base::refuse_file(file.string(), "already exists", "choose another name or folder");
 }
 
-int write_notebook(const fs::path& file) {
+int write_embedded(const fs::path& file, const base::EmbeddedText& source, const char* what) {
   require_new(file);
-  analysis::write_file(file.string(), std::string(embedded_notebooks().front().text), false);
-  print_line(fmt::format("{}  a notebook that introduces the Python package", file.string()));
+  analysis::write_file(file.string(), std::string(source.text), false);
+  print_line(fmt::format("{}  {}", file.string(), what));
   return kDone;
 }
 
 int init(const std::string& path, const std::string& name) {
   const fs::path file = path.empty() ? fs::path(name + ".toml") : fs::path(path);
-  if (file.extension() == ".ipynb") return write_notebook(file);
+  if (file.extension() == ".ipynb")
+    return write_embedded(file, embedded_notebooks().front(),
+                          "a notebook that introduces the Python package");
+  if (file.extension() == ".py")
+    return write_embedded(file, run::embedded_probe().front(),
+                          "a program that measures a real cluster under torchrun");
   const std::vector<NewFile> files = files_of(name, file);
   for (const NewFile& one : files) require_new(one.path);
   for (const NewFile& one : files) analysis::write_file(one.path.string(), one.text, false);
@@ -127,7 +133,8 @@ Command init_command(CLI::App& program) {
       ->capture_default_str();
   app->footer(
       "Examples:\n  consim init mine.toml\n  consim init --like topology-study    # a sweep\n"
-      "  consim init first-steps.ipynb        # a notebook for the Python package");
+      "  consim init first-steps.ipynb        # a notebook for the Python package\n"
+      "  consim init probe.py                 # a program that measures a real cluster");
   return {app, [options] { return init(options->path, options->name); }};
 }
 

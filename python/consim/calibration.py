@@ -42,7 +42,7 @@ class Calibration:
 
 def calibrate(
     scenario: runs.Scenario | Result,
-    measured: str | os.PathLike[str] | pandas.DataFrame | pandas.Series | Mapping[str, Iterable[Any]],
+    measured: str | os.PathLike[str] | pandas.DataFrame | pandas.Series | Mapping[str, Iterable[Any]] | None = None,
     *,
     fit: str | Iterable[str] = (),
     set: Mapping[str, Any] | None = None,
@@ -53,7 +53,8 @@ def calibrate(
     The fit starts from the values in the scenario or its profiles, and minimizes relative errors. No model is trained.
 
     Args:
-        scenario: A scenario as for `consim.run`.
+        scenario: A scenario as for `consim.run`. Without `measured`, it is the output of the probe, which
+            `consim init probe.py` writes. The result's `scenario` then has only the table "cluster".
         measured: A table with a column of times, such as "step_seconds" or "step time (ms)", and a column for each
             scenario key that varies: a DataFrame, a dict of columns, or a CSV file. A named index counts as columns.
             It may also be a file with the output of `all_reduce_perf` from nccl-tests.
@@ -76,7 +77,11 @@ def calibrate(
     import pandas
 
     keys = [fit] if isinstance(fit, str) else list(fit)
-    if isinstance(measured, (str, os.PathLike)):
+    if measured is None:
+        if keys or set or training or not isinstance(scenario, (str, os.PathLike)):
+            raise _engine.InputError("measured: is missing; only the output of the probe needs no other argument")
+        found = _engine.probed_cluster(os.fspath(scenario))
+    elif isinstance(measured, (str, os.PathLike)):
         found = ask(_engine.calibrate, scenario, set, training, os.fspath(measured), None, keys)
     else:
         if isinstance(measured, Mapping) and all(isinstance(one, numbers.Real) for one in measured.values()):

@@ -20,6 +20,7 @@
 #include "python/engine/values.h"
 #include "run/problems.h"
 #include "run/timing/calibration.h"
+#include "run/timing/probe.h"
 #include "run/timing/step_profile.h"
 #include "run/timing/topology_ranking.h"
 #include "scenarios/loading/load.h"
@@ -94,6 +95,20 @@ nb::dict profiled(const RunRequest& request) {
 }
 
 // Reads the file `source`, unless its `table` is passed.
+nb::dict calibration_answer(const run::Calibration& found, const run::MeasuredSteps& measured) {
+  nb::list fitted, rows;
+  for (const run::FittedKey& one : found.keys)
+    fitted.append(nb::make_tuple(one.key, one.fitted, one.error));
+  for (std::size_t i = 0; i < measured.rows.size(); ++i)
+    rows.append(
+        nb::make_tuple(measured.rows[i].overrides, measured.rows[i].seconds, found.differences[i]));
+  nb::dict answer = answer_with(found.notes, found.scenario);
+  answer["keys"] = fitted;
+  answer["rows"] = rows;
+  answer["toml"] = found.scenario;
+  return answer;
+}
+
 nb::dict calibrated(const RunRequest& request, const std::string& source,
                     const std::optional<std::string>& table, const std::vector<std::string>& keys) {
   run::MeasuredSteps measured;
@@ -116,17 +131,12 @@ nb::dict calibrated(const RunRequest& request, const std::string& source,
     found = run::calibrate(scenario, measured, options);
   });
   if (!measured.note.empty()) found.notes.insert(found.notes.begin(), measured.note);
-  nb::list fitted, rows;
-  for (const run::FittedKey& one : found.keys)
-    fitted.append(nb::make_tuple(one.key, one.fitted, one.error));
-  for (std::size_t i = 0; i < measured.rows.size(); ++i)
-    rows.append(
-        nb::make_tuple(measured.rows[i].overrides, measured.rows[i].seconds, found.differences[i]));
-  nb::dict answer = answer_with(found.notes, found.scenario);
-  answer["keys"] = fitted;
-  answer["rows"] = rows;
-  answer["toml"] = found.scenario;
-  return answer;
+  return calibration_answer(found, measured);
+}
+
+nb::dict probed(const std::string& file) {
+  const run::ProbedCluster found = run::probed_cluster(file);
+  return calibration_answer({{}, found.differences, found.toml, {}}, found.checks);
 }
 
 run::RankingOptions ranking_of(const nb::list& graphs, double fraction, int gossip_rounds) {
@@ -223,6 +233,7 @@ void bind_timing(nb::module_& module) {
   module.def("validate_keys_only", &validated_keys, "file"_a);
   module.def("profile", &profiled, "request"_a);
   module.def("calibrate", &calibrated, "request"_a, "source"_a, "table"_a.none(), "keys"_a);
+  module.def("probed_cluster", &probed, "file"_a);
   module.def("rank_on_cluster", &ranked_on_cluster, "request"_a, "graphs"_a, "fraction"_a,
              "gossip_rounds"_a);
   nb::class_<analysis::GossipCost>(module, "GossipCost");

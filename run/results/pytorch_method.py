@@ -86,7 +86,7 @@ class Run:
 
     @torch.no_grad()
     def step(self) -> None:
-        """Follows each `backward`. It replaces clipping, the steps of the optimizer and the scheduler, and `zero_grad`."""
+        """Follows each `backward`. It replaces clipping, `zero_grad`, and the optimizer's and scheduler's steps."""
         if self.done:
             raise RuntimeError("the run is done; call finish()")
         self._batches_done = (self._batches_done + 1) % METHOD["accumulation"]
@@ -226,28 +226,29 @@ class Run:
 
 
 class _Background:
-    """Communicates while the rank computes. One thread keeps the calls in the same order on all ranks."""
+    """Communicates while the rank computes. One stream or thread keeps the calls in the same order on all ranks."""
 
     def __init__(self, device: torch.device) -> None:
-        self._thread = concurrent.futures.ThreadPoolExecutor(1)
-        self._stream = torch.cuda.Stream(device) if device.type == "cuda" else None
+        is_nccl = device.type == "cuda" and dist.get_backend() != "gloo"
+        self._stream = torch.cuda.Stream(device) if is_nccl else None
+        self._thread = concurrent.futures.ThreadPoolExecutor(1)  # gloo's calls block their thread
 
     def start(self, work: Callable[[Tensor], Tensor], values: Tensor) -> Callable[[], Tensor]:
         """Returns a function that waits for the result."""
         if self._stream is None:
             return self._thread.submit(work, values).result
-        side, main = self._stream, torch.cuda.current_stream(values.device)
-        ready = main.record_event()
+        main = torch.cuda.current_stream(values.device)
+        self._stream.wait_stream(main)
+        with torch.cuda.stream(self._stream):
+            result, is_ready = work(values), self._stream.record_event()
+        values.record_stream(self._stream)
+        result.record_stream(main)
 
-        def on_stream() -> Tensor:
-            with torch.cuda.stream(side):
-                side.wait_event(ready)
-                result = work(values)
-                result.record_stream(main)
-                side.synchronize()
-                return result
+        def waited() -> Tensor:
+            main.wait_event(is_ready)
+            return result
 
-        return self._thread.submit(on_stream).result
+        return waited
 
 
 def _check_arguments(model: nn.Module, optimizer: Any, scheduler: Any, statistics_from: Any) -> None:
@@ -261,7 +262,9 @@ def _check_arguments(model: nn.Module, optimizer: Any, scheduler: Any, statistic
         raise ValueError("scheduler: the method has its own learning rate schedule")
     has_statistics = any(isinstance(one, nn.modules.batchnorm._BatchNorm) for one in model.modules())
     if has_statistics and METHOD["recomputes_statistics"] and statistics_from is None:
-        raise ValueError("statistics_from: the method recomputes batch-norm statistics at the end, so pass a DataLoader")
+        raise ValueError(
+            "statistics_from: the method recomputes batch-norm statistics at the end, so pass a DataLoader"
+        )
 
 
 def _optimizer_of(parameters: Sequence[Tensor]) -> Optimizer:
@@ -326,10 +329,10 @@ def _int8_mean(values: Tensor, blocks: list[list[int]]) -> Tensor:
     """Each rank receives its blocks from all others, averages them in full precision, and quantizes them again."""
     rank, size, device = dist.get_rank(), values.element_size(), values.device
     width = -(-max(sum(own) + size * len(own) for own in blocks) // size) * size  # aligns the scales
+    lengths = [torch.tensor(own, dtype=torch.int64).to(device, non_blocking=True) for own in blocks]
 
     def block_of_each(owner: int) -> Tensor:
-        lengths = torch.tensor(blocks[owner], dtype=torch.int64, device=device)
-        return torch.repeat_interleave(lengths, output_size=sum(blocks[owner]))
+        return torch.repeat_interleave(lengths[owner], output_size=sum(blocks[owner]))
 
     def encoded(part: Tensor, owner: int) -> Tensor:
         index = block_of_each(owner)

@@ -46,7 +46,7 @@ METHODS = {
     "phases": in_phases({"kind": "dsgd"}, LOCAL, {**DILOCO, "outer_nesterov": False}, STREAMING, DDP) | ONE_PEER,
     "local_int8": in_phases(DDP, {**LOCAL, "compression": "int8"}),
     "diloco_int8": {"algorithm": {**DILOCO, "compression": "int8"}},
-    "streaming_int8": {"algorithm": {**STREAMING, "compression": {"kind": "int8", "block_size": 50}}},
+    "streaming_int8": {"algorithm": {**STREAMING, "compression": {"kind": "int8", "block_size": 128}}},
 }
 OPTIMIZERS = {
     "sgd": {"momentum": 0.9, "weight_decay": 0.01, "learning_rate": {"peak": 0.03, "decay_at": [0.5]}},
@@ -97,7 +97,9 @@ def test_every_method_ends_with_the_model_of_the_simulation_under_torchrun_also_
     for name, model in expected.items():
         ends, *others = (torch.load(f"{name}-{rank}.pt") for rank in range(exported.RANKS))
         torch.testing.assert_close(others, [ends] * len(others), rtol=0, atol=0, msg=name)
-        errors[name] = max((end[key] - model[key]).abs().max().item() for end in ends for key in end if "num_" not in key)
+        errors[name] = max(
+            (end[key] - model[key]).abs().max().item() for end in ends for key in end if "num_" not in key
+        )
     print(errors)
     # Parameters of up to 1 are rounded in 23 steps. With 8 bits, that can move a value across the border between two
     # codes, which are 1/127 of a round's largest update of about 0.1 apart.
@@ -106,12 +108,14 @@ def test_every_method_ends_with_the_model_of_the_simulation_under_torchrun_also_
 
 @launches
 @pytest.mark.parametrize("backend", ["gloo", "nccl"])
-@pytest.mark.parametrize("method", ["ddp", "gossip", "post_local", "diloco_int8", "streaming"])
+@pytest.mark.parametrize("method", ["ddp", "gossip", "post_local", "diloco_int8", "streaming", "streaming_int8"])
 def test_under_launch_a_method_takes_the_time_and_the_traffic_of_its_scenario(method, backend):
     network = {"bandwidth": "50 Mbit/s", "latency": "1 ms", "collective": backend}
     cluster = {"cluster": {"step_time": "50 ms", "network": network}}
     name = f"wide_{method}"
-    result = simulated(name, {**BASE, **cluster, "optimizer": {"learning_rate": 1e-3}}, {**METHODS[method], "run.steps": 64})
+    result = simulated(
+        name, {**BASE, **cluster, "optimizer": {"learning_rate": 1e-3}}, {**METHODS[method], "run.steps": 64}
+    )
     seconds = consim.table([result], "simulated_time_with_average").simulated_time_with_average.iloc[0]
     scenario = {"topology": {"nodes": exported.RANKS}, **cluster}
     launched = consim.launch(PROGRAMS / "exported.py", scenario, args=[backend, name])
