@@ -73,7 +73,7 @@ def measure(scenario: Any, arguments: dict[str, Any], cores: int) -> str:
     answers = set()
     for executor in (alone, many):
         with tempfile.TemporaryDirectory() as folder:
-            answers.add(repr(consim.compare(scenario, **arguments, executor=executor, output_dir=folder)))
+            answers.add(consim.compare(scenario, **arguments, executor=executor, output_dir=folder).latex)
     assert len(answers) == 1, "the answer depends on the cores"
     needed = {name for sweep in alone.sweeps.values() for name in sweep}
 

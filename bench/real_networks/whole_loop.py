@@ -17,6 +17,7 @@ import runpy
 import subprocess
 import sys
 import time
+import tomllib
 from collections.abc import Iterator
 from typing import Any
 
@@ -123,7 +124,8 @@ def rows_of(name: str, folder: pathlib.Path) -> Iterator[dict[str, Any]]:
         row = trained.loc[method]
         for path in (folder / "methods/trainings").glob("*-fresh,seed=1001.h5"):
             result = consim.open_result(path)
-            keys, accuracy = result.scenario, result.evaluations.set_index("step").test_accuracy.get(row.steps)
+            keys = tomllib.loads(result.scenario_text())
+            accuracy = result.evaluations.set_index("step").test_accuracy.get(row.steps)
             if (keys["name"], keys["run"]["steps"], accuracy) == (method, row.schedule_steps, row["values"][0]):
                 stop = {"run.stop_when.steps": int(row.steps)} if row.steps < row.schedule_steps else {}
                 consim.export(consim.run(result, set=stop, **task), pytorch=own / f"{method}.py", overwrite=True)

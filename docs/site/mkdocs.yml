@@ -55,6 +55,7 @@ nav:
       - tutorial.md
       - tutorial-python.md
       - tutorial-compare.md
+      - tutorial-cluster.md
       - tutorial-launch.md
       - first-steps.md
       - gallery.md

@@ -52,7 +52,7 @@ def export(
         model: A file for the trained model of one result: NAME.npz for arrays, or NAME.pt for a built-in model as
             TorchScript.
         pytorch: A file NAME.py that trains with the method of one result or scenario file under torchrun, without
-            consim (docs/real-cluster.md).
+            consim (docs/tutorial-cluster.md).
         node: Export this node's model instead of the averaged model. The run needs `output.models = "all"`.
         overwrite: Replace existing files.
 

@@ -66,9 +66,10 @@ ComparisonReport compare_methods(const ComparisonDesign& given, const fs::path& 
   write_own(folder / "comparison.json", kComparison, json_of(found));
   Lines below = tuned_lines(answer);
   below.append_range(caveats_of(found));
-  const std::string next =
-      fmt::format("To train with {} on a real cluster: consim export {} --pytorch method.py\n",
-                  best.method().name, analysis::shell_word(fs::proximate(file).string()));
+  const std::string nearby = fs::proximate(file).string();
+  const std::string next = fmt::format(
+      "To train with {} on a real cluster: consim export {} --pytorch method.py\n",
+      best.method().name, analysis::shell_word(nearby.starts_with("..") ? file.string() : nearby));
   return {answer_text(summary_of(found), table_of(found), below), json_of(found),
           obstacles_to_export(recommended).empty() ? next : ""};
 }

@@ -504,10 +504,6 @@ Measured ComparisonTrials::measure(const Setting& setting, const Seeds& seeds) {
     results::Groups groups = kAnswerGroups;
     groups.merge(analysis::groups_of({design_.options.metric}).value_or(results::Groups()));
     const ResultFile training = read_trial(trained[s], groups), timing = read_trial(timed[s]);
-    if (measure_of(criterion_.metric).samples == results::Samples::kTest &&
-        !training.evaluations.empty() && std::isnan(training.evaluations.front().test_loss))
-      design_.options.reject("metric", "there is no test set on which to confirm the methods",
-                             "pass test=, or compare train_loss");
     if (!std::isfinite(measured.values.emplace_back(values_of(training, setting)).back())) continue;
     const std::vector<RunCost> costs = costs_of(setting, variant.scenario, training, timing);
     for (std::size_t i = 0; i < costs.size(); ++i)

@@ -38,12 +38,14 @@ def measure(step: Callable[[], object] | None = None, output: str | os.PathLike[
     if ranks < 2:
         raise ValueError("the probe needs at least two ranks")
     found: dict[str, Any] = {"probe": 1, "backend": "nccl" if _device().type == "cuda" else "gloo"}
-    found["latency"] = _gathered(_latencies())
-    round_trip = 2 * max(map(max, found["latency"]))
+    found["latency"] = latency = _gathered(_latencies())
+    trips = 2 if found["backend"] == "gloo" else 1  # gloo's data wait for the receiver's notice
+    delays = [trips * one for one in latency[dist.get_rank()]]
+    duration = max(1, 16 * max(map(max, latency)))
     shifts = sorted({1, ranks // 2, ranks - 1})
-    alone = [_rates([shift], round_trip) for shift in shifts]
+    alone = [_rates([shift], delays, duration) for shift in shifts]
     found["rate_alone"] = _gathered([max(rates) for rates in zip(*alone, strict=True)])
-    found["rate_together"] = _gathered(_rates(shifts, round_trip))
+    found["rate_together"] = _gathered(_rates(shifts, delays, duration))
     slowest = min(rate for rates in found["rate_alone"] for rate in rates if rate > 0)
     size = 32 * math.ceil(min(0.3 * slowest, LARGEST_MESSAGE) / 32)
     checks = [("allreduce", size // 8, 0), ("allreduce", size, 0), ("dsgd", size, 0), ("dsgd", size, PAUSE)]
@@ -102,10 +104,10 @@ def _latencies() -> list[float]:
     return found
 
 
-def _rates(shifts: list[int], round_trip: float) -> list[float]:
+def _rates(shifts: list[int], delays: list[float], duration: float) -> list[float]:
     """Returns the bytes per second from each rank, or 0, while every rank sends to those at these distances.
 
-    Each receiver asks for what would take a second at the last rate, so that all connections stay busy and warm.
+    Each receiver asks for what would take `duration` at the last rate, so that all connections stay busy and warm.
     """
     rank, ranks = dist.get_rank(), dist.get_world_size()
     senders, receivers = ([(rank + sign * shift) % ranks for shift in shifts] for sign in (-1, 1))
@@ -116,9 +118,9 @@ def _rates(shifts: list[int], round_trip: float) -> list[float]:
         received = {sender: _message(size) for sender, size in sizes.items()}
         times = _exchange(received, {receiver: _message(int(size)) for receiver, size in asked.items()})
         for sender, seconds in zip(senders, times, strict=True):
-            rate = sizes[sender] / max(seconds - round_trip, seconds / 4)
+            rate = sizes[sender] / max(seconds - delays[sender], seconds / 4)
             found[sender] = max(found[sender], rate) if attempt >= 3 else 0
-            sizes[sender] = int(min(rate * max(1, 8 * round_trip), LARGEST_MESSAGE / len(shifts)))
+            sizes[sender] = int(min(rate * duration, LARGEST_MESSAGE / len(shifts)))
     return found
 
 

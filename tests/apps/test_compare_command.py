@@ -158,6 +158,15 @@ class Verdicts(CompareTest):
             self.assertEqual([rows_of(answer)[name]["result"] for name in twins], ["tie"] * 3)
             self.assertIsNone(answer["winner"])
 
+    def test_an_edited_table_of_latencies_is_another_cluster(self):
+        network = 'cluster.network = { sharing = "flows", fabric = { kind = "regions", latency = "far.csv" } }'
+        base, seconds = re.sub("cluster.network = .*", network, BASE), []
+        for latency in ("10 ms", "40 ms"):
+            (self.folder / "far.csv").write_text(f",a,b\na,1 ms,{latency}\nb,{latency},1 ms\n")
+            answer = self.compare({"local": METHODS["local"]}, *SMALL, base=base)
+            seconds.append(rows_of(answer)["ddp"]["seconds"])
+        self.assertGreater(seconds[1], 2 * seconds[0])
+
     def test_a_complete_comparison_has_every_time(self):
         answer = self.compare(METHODS, *SMALL, "--complete", "--baseline", "gossip")
         self.assertEqual((answer["baseline"], sorted(rows_of(answer))), ("gossip", sorted(METHODS)))

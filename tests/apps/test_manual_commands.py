@@ -28,6 +28,7 @@ SHELL_BLOCKS = {
     "model-files": (2, "tests/apps/test_trained_models.py", "tests/apps/test_own_networks.py"),
     "own-data": (1, "tests/apps/test_own_data.py"),
     "sweeps": (1, "tests/apps/test_slurm.py"),
+    "tutorial-cluster": (3, "tests/python/test_probe.py"),
     "tutorial-launch": (2, "tests/python/test_launch_command.py"),
     "with-other-tools": (1, "tests/python/test_other_tools.py"),
 }
@@ -50,6 +51,7 @@ PYTHON_BLOCKS = {
     "result-file": (5, "tests/sim/record/test_reading.py"),
     "timing": (3, "tests/python/test_documentation.py"),
     "topologies": (1, "tests/python/test_documentation.py"),
+    "tutorial-cluster": (4, "tests/python/test_probe.py"),
     "tutorial-compare": (3, "tests/python/test_documentation.py"),
     "tutorial-launch": (1, "tests/python/test_launch_command.py"),
     "tutorial-python": (5, "tests/python/test_documentation.py"),

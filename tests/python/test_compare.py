@@ -2,9 +2,12 @@
 
 import json
 import os
+import runpy
+import shlex
 import subprocess
 import unittest
 
+import numpy
 import rules
 import torch
 import torch.nn.functional as F
@@ -170,6 +173,26 @@ class Comparisons(InFolder):
             for group in ("evaluations/", "")
         )
         self.assertTrue(short.equals(long))
+
+    def test_other_metrics_use_the_same_folder(self):
+        more = {**SMALL, "arms": {"gossip": {}}, "lengths": [1], "rates": [0.1], "output_dir": "out", "resume": True}
+        for metric in ("test_loss", "train_loss", "local_test_accuracy_mean", "generalization_gap"):
+            goal = "lowest" if metric == "generalization_gap" else None
+            answer = consim.compare(SCENARIO, **TASK, **more, metric=metric, goal=goal)
+            self.assertTrue(answer.table["value"].notna()["ddp"], metric)
+
+    def test_all_methods_get_new_statistics_and_the_recommendation_exports_with_what_the_code_has_set(self):
+        task = {**TASK, "model": lambda: nn.Sequential(nn.BatchNorm1d(6), model()), "optimizer": adam}
+        keys = {"optimizer.learning_rate.warmup_epochs": 0.5, "cluster.message_size": "1 MB"}
+        options = {**SMALL, "lengths": [1], "rates": [0.1], "output_dir": "my out"}
+        answer = consim.compare(SCENARIO, arms={"gossip": {}}, set=keys, **task, **options)
+        stored = [consim.open_result(path).scenario_text() for path in self.folder.glob("my out/trainings/*.h5")]
+        self.assertEqual({'batch_norm_statistics = "recompute"' in text for text in stored}, {True})
+        command = shlex.split(repr(answer).splitlines()[-1].partition(": consim ")[2])
+        subprocess.run([os.environ["CONSIM_PROGRAM"], *command], check=True)
+        method = runpy.run_path("method.py")["METHOD"]
+        self.assertEqual((method["optimizer"], method["recomputes_statistics"]), (None, True))
+        self.assertAlmostEqual(numpy.interp(1, *zip(*method["rates"], strict=True)), 0.1 / 6)  # 12 steps in an epoch
 
     def test_the_command_and_an_executor_give_the_same_answer(self):
         with open("ring.toml", "w") as file:

@@ -1,4 +1,4 @@
-"""Trains with each exported method that is named, as docs/real-cluster.md shows it, and saves the final models."""
+"""Trains with each exported method that is named, as docs/tutorial-cluster.md shows it, and saves the final models."""
 
 import importlib
 import io

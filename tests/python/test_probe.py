@@ -1,0 +1,87 @@
+"""The probe and `consim calibrate`, on simulated clusters whose values are known, and docs/tutorial-cluster.md."""
+
+import json
+import os
+import pathlib
+import re
+import runpy
+import subprocess
+import sys
+
+import pytest
+import torch
+from environment import launches
+
+import consim
+
+pytestmark = pytest.mark.filterwarnings("ignore::consim.ConsimWarning")
+TOP = pathlib.Path(os.environ["CONSIM_SOURCE_DIR"])
+PAYLOAD = 1448 / 1514  # of a TCP packet
+
+
+@pytest.fixture(autouse=True)
+def in_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def probing(backend):
+    if backend == "nccl":
+        torch.cuda.set_device(int(os.environ["LOCAL_RANK"]))
+    torch.distributed.init_process_group(backend)
+    runpy.run_path("probe.py")["measure"]()
+
+
+def probed(network, backend="gloo"):
+    subprocess.run([os.environ["CONSIM_PROGRAM"], "init", "probe.py"], check=True)
+    consim.launch(probing, {"topology": {"nodes": 4}, "cluster": {"network": network}}, args=(backend,))
+    found = consim.calibrate("probe.json")
+    print(found.toml, found.measurements)
+    assert found.measurements.difference.abs().max() < 0.1  # the probe's rates have errors of a few percent
+    return found.scenario["cluster"]["network"]
+
+
+def number(text):
+    return float(text.split()[0])
+
+
+@launches
+@pytest.mark.parametrize("backend, cools", [("gloo", True), ("gloo", False), ("nccl", True)])
+def test_it_recovers_uniform_links_and_what_happens_to_idle_connections(backend, cools):
+    found = probed({"latency": "40 ms", "bandwidth": "30 Mbit/s", "tcp": {"slow_start_after_idle": cools}}, backend)
+    assert (found["collective"], found["tcp"].get("slow_start_after_idle", True)) == (backend, cools)
+    assert number(found["latency"]) == pytest.approx(40, rel=0.01)
+    assert number(found["bandwidth"]) == pytest.approx(30 * PAYLOAD, rel=0.05)
+
+
+@launches
+def test_it_recovers_two_regions_and_a_slow_upload():
+    fabric = {"kind": "regions", "latency": [[1, 20], [20, 1]], "latency_unit": "ms"}
+    found = probed({"bandwidth": "40 Mbit/s", "fabric": fabric, "upload": ["40 Mbit/s"] * 3 + ["10 Mbit/s"]})
+    assert found["fabric"]["latency"][0] == pytest.approx([0, 1, 20, 20], abs=0.1)
+    assert list(map(number, found["upload"])) == pytest.approx([40 * PAYLOAD] * 3 + [10 * PAYLOAD], rel=0.2)
+
+
+@pytest.mark.parametrize("text", ["", "[]", "topology.nodes = 4", json.dumps({"probe": 1, "latency": [[0]]})])
+def test_another_file_is_rejected(text):
+    pathlib.Path("probe.json").write_text(text)
+    with pytest.raises(consim.InputError, match="isn't the output of the probe"):
+        consim.calibrate("probe.json")
+
+
+@launches
+def test_the_tutorial_runs_on_one_machine():
+    page = (TOP / "docs/tutorial-cluster.md").read_text(encoding="utf-8").replace('"steps": 120', '"steps": 20')
+    page = page.replace('output_dir="methods"', 'output_dir="methods", lengths=[1], rates=[0.2], seeds=2')
+    for name, text in zip(("task", "measure", "choose", "train"), re.findall(r"(?s)```python\n(.*?)```", page), strict=True):
+        pathlib.Path(f"{name}.py").write_text(text)
+    local = "-m torch.distributed.run --local-addr=127.0.0.1 --nproc-per-node=4 --rdzv-backend c10d --rdzv-endpoint"
+    starts = {"consim": "-m consim", "python": "", r"torchrun .* HOST": f"{local} 127.0.0.1:0"}
+    output = ""
+    for line in "".join(re.findall(r"(?s)```sh\n(.*?)```", page)).splitlines():
+        for start, words in starts.items():
+            line = re.sub(f"^{start}", words, line)
+        output += subprocess.run([sys.executable, *line.split()], check=True, stdout=subprocess.PIPE, text=True).stdout
+    print(output)
+    assert ": consim export methods/recommended.toml --pytorch method.py\n" in output
+    launched, real = (float(one) for one in re.findall(r"(\S+) % after", output))
+    assert min(launched, real) > 50  # chance is 10 %
