@@ -159,7 +159,7 @@ def main() -> None:
     rows = []
     for row in (row for name in CLUSTERS for row in rows_of(name, options.folder.absolute())):
         rows.append(row)
-        error = f"{round(100 * (row['seconds'] / row['promised'] - 1)):+d} %".replace("-", "−")
+        error = f"{round(100 * (row['seconds'] / row['promised'] - 1)):+d} %".replace("-", "−").replace("+0 ", "0 ")
         print(
             f"| {row['cluster']} | `{row['method']}` | {row['promised']:.1f} | {row['seconds']:.1f} | {error} "
             f"| {100 * min(row['seeds']):.1f} to {100 * max(row['seeds']):.1f} | {100 * row['accuracy']:.1f} |",
