@@ -14,6 +14,7 @@
 #include "analysis/timeline.h"
 #include "base/errors.h"
 #include "base/files.h"
+#include "base/numerics_version.h"
 #include "base/option_names.h"
 #include "models/files/npy_file.h"
 #include "models/module_file.h"
@@ -97,17 +98,26 @@ void export_model(const ExportRequest& request, const Notify& note, Exported& do
 
 // A result knows the size of its data, which may be gone or may have come from Python.
 std::string method_of(const std::string& file, const Notify& note) {
+  std::vector<std::string> notes;
+  std::optional<double> steps_per_epoch;
+  scenarios::Scenario scenario;
   if (is_result_file(file)) {
     const results::ResultFile result = results::read_groups(file, {"steps"});
-    std::optional<double> steps_per_epoch;
     if (!result.steps.empty() && result.steps.back().step > 0)
       steps_per_epoch = static_cast<double>(result.steps.back().step) / result.steps.back().epoch;
-    return pytorch_method(StoredRun(result).scenario(), steps_per_epoch);
+    scenario = StoredRun(result).scenario();
+    if (result.summary.attributes.numerics_version != base::kNumericsVersion)
+      notes.push_back(file + " has another numerics version; the method is the current one");
+  } else {
+    scenario = load_any(file, {}, notes, note);
   }
-  std::vector<std::string> notes;
-  const scenarios::Scenario scenario = load_any(file, {}, notes, note);
+  std::string text = pytorch_method(scenario, steps_per_epoch);
+  if (std::get<scenarios::NetworkWorkload>(scenario.workload).precision !=
+      models::Precision::kFloat32)
+    notes.emplace_back(
+        "workload.precision belongs to the forward pass, so set it in your own loop");
   std::ranges::for_each(notes, note);
-  return pytorch_method(scenario);
+  return text;
 }
 
 void export_method(const ExportRequest& request, const Notify& note) {

@@ -25,6 +25,7 @@ constexpr double kRateTolerance = 1e-7;  // of the largest rate, which is float3
 struct OuterSteps {
   sim::StreamingDiLoCo::Config of;
   bool is_nesterov = true;
+  bool has_momentum = true;  ///< even one of 0 leaves a state for later phases
 };
 
 std::optional<OuterSteps> outer_steps_of(const AlgorithmConfig& algorithm) {
@@ -34,10 +35,10 @@ std::optional<OuterSteps> outer_steps_of(const AlgorithmConfig& algorithm) {
     return OuterSteps{{rule->period, rule->outer_learning_rate, rule->outer_momentum, 1, 0},
                       rule->outer_nesterov};
   if (const auto* rule = std::get_if<sim::LocalSgd::Config>(&algorithm.rule); rule && rule->exact)
-    return OuterSteps{{rule->period, 1, 0, 1, 0}};
+    return OuterSteps{{rule->period, 1, 0, 1, 0}, false, false};
   if (std::holds_alternative<sim::Centralized::Config>(algorithm.rule) &&
       !averages_gradients(algorithm))
-    return OuterSteps{{1, 1, 0, 1, 0}};
+    return OuterSteps{{1, 1, 0, 1, 0}, false, false};
   return std::nullopt;
 }
 
@@ -187,7 +188,7 @@ std::string gossip_text(const PhaseParts& phase, sim::Order order) {
 
 // A short last round begins only when all averages are applied (sim/algorithms/exact_averages.h).
 std::string rounds_text(const PhaseParts& phase, std::int64_t end) {
-  const auto [rule, is_nesterov] = *outer_steps_of(phase.algorithm);
+  const auto [rule, is_nesterov, has_momentum] = *outer_steps_of(phase.algorithm);
   const auto& by = phase.algorithm.round.averaging.compression;
   return fmt::format(
       R"("rounds": {{
@@ -196,7 +197,8 @@ std::string rounds_text(const PhaseParts& phase, std::int64_t end) {
             }})",
       rule.period, rule.parts, rule.delay, end - ((end - phase.start) % rule.period == 0 ? 1 : 2),
       by ? std::to_string(std::get<sim::Int8>(*by).block) : "None", rule.outer_learning_rate,
-      rule.outer_momentum, python_bool(is_nesterov), rule.delay == 0 ? 0 : rule.kept);
+      has_momentum ? fmt::format("{}", rule.outer_momentum) : "None", python_bool(is_nesterov),
+      rule.delay == 0 ? 0 : rule.kept);
 }
 
 std::string phases_text(const Assembly& parts) {
@@ -238,6 +240,10 @@ std::vector<base::Problem> obstacles_to_export(const Scenario& scenario) {
     problems.add({.key = "optimizer.kind",
                   .what = "muon can't be exported",
                   .allowed = "expected sgd, adam, adamw, or optimizer= in Python"});
+  if (workload->precision == models::Precision::kFloat16)
+    problems.add({.key = "workload.precision",
+                  .what = "float16 can't be exported, since it needs a GradScaler",
+                  .allowed = "expected bfloat16"});
   if (const auto micro = workload->micro_batch_size;
       micro && *micro < workload->batch_size && workload->batch_size % *micro != 0)
     problems.add({.key = "workload.micro_batch_size",

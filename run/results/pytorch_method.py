@@ -17,6 +17,7 @@ import concurrent.futures
 import functools
 import inspect
 import itertools
+import types
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
@@ -35,9 +36,10 @@ class Run:
         optimizer: An optimizer of the model, if the simulation had `optimizer=`. The method sets the learning rate of
             its first group, and the other groups keep their ratios to that.
         scheduler: If the simulation had `scheduler=`, a function of the optimizer and the schedule's number of steps
-            that returns the scheduler.
-        statistics_from: If the method recomputes batch-norm statistics, batches that `finish` reads once for that, as
-            for `torch.optim.swa_utils.update_bn`. About 2,000 samples that represent all ranks' data suffice.
+            that returns the scheduler. With a custom optimizer and a constant rate, None says that it had none.
+        statistics_from: If the method recomputes batch-norm statistics, batches that `finish` reads once for that:
+            inputs, or tuples that begin with them. About 2,000 samples that represent all ranks' data suffice.
+        **ddp_options: Arguments of DistributedDataParallel, such as `find_unused_parameters`.
 
     Attributes:
         batch_size: The number of samples for each call of `module`.
@@ -52,21 +54,26 @@ class Run:
         self,
         model: nn.Module,
         optimizer: Optimizer | None = None,
-        scheduler: Callable[[Optimizer, int], Any] | None = None,
+        scheduler: Callable[[Optimizer, int], Any] | types.EllipsisType | None = ...,
         statistics_from: Iterable[Any] | None = None,
+        **ddp_options: Any,
     ) -> None:
-        _check_arguments(model, optimizer, scheduler, statistics_from)
+        _check_arguments(model, optimizer, scheduler)
+        norms = [one for one in model.modules() if isinstance(one, nn.modules.batchnorm._BatchNorm) and one.training]
+        self._stale_norms, self._statistics_from = norms if METHOD["recomputes_statistics"] else [], statistics_from
+        if self._stale_norms and statistics_from is None:
+            raise ValueError("statistics_from: the method recomputes batch-norm statistics, so pass a DataLoader")
+        self._group: Any = dist.new_group()  # your own collectives can't get between those in the background
         self.model, self.batch_size, self.steps_done = model, int(METHOD["batch_size"]), 0
         self._parameters = [one for one in model.parameters() if one.requires_grad]
         self._sizes, self._device = [one.numel() for one in self._parameters], self._parameters[0].device
         self.optimizer = optimizer or _optimizer_of(self._parameters)
         self._ratios = [group["lr"] / self.optimizer.param_groups[0]["lr"] for group in self.optimizer.param_groups]
         self._set_rate()
-        self.scheduler = scheduler(self.optimizer, METHOD["schedule_steps"]) if scheduler else None
-        self._statistics_from = statistics_from
-        self._ddp: DistributedDataParallel | None = _wrapped(model)  # it broadcasts the initial model
+        self.scheduler = scheduler(self.optimizer, METHOD["schedule_steps"]) if callable(scheduler) else None
+        self._ddp: DistributedDataParallel | None = _wrapped(model, process_group=self._group, **ddp_options)
         if not any("ddp" in phase for phase in METHOD["phases"]):
-            self._ddp = None
+            self._ddp = None  # it has broadcast the initial model
         self._background = _Background(self._device)
         self._batches_done, self._is_together = 0, True
         self._anchor = self._velocity = torch.zeros(0, device=self._device)  # of the outer optimizer
@@ -118,11 +125,17 @@ class Run:
         if not self.done:
             raise RuntimeError(f"the run has taken only {self.steps_done} of its {METHOD['steps']} steps")
         self._average_models()
-        if self._statistics_from is not None:
-            torch.optim.swa_utils.update_bn(self._statistics_from, self.model, self._device)
+        momenta = [one.momentum for one in self._stale_norms]
+        for norm in self._stale_norms:
+            norm.train().reset_running_stats()
+            norm.momentum = None  # a cumulative average
+        for batch in self._statistics_from or () if self._stale_norms else ():
+            self.model((batch[0] if isinstance(batch, list | tuple) else batch).to(self._device))
+        for norm, momentum in zip(self._stale_norms, momenta, strict=True):
+            norm.momentum = momentum
         stored = self.model.state_dict().keys()
         if buffers := [one for name, one in self.model.named_buffers() if name in stored and one.is_floating_point()]:
-            _write(buffers, _mean(_read(buffers)))
+            _write(buffers, _mean(self._group, _read(buffers)))
 
     def state_dict(self) -> dict[str, Any]:
         """Returns this rank's state, with its model and optimizer. Ranks differ, so each must save its own."""
@@ -165,7 +178,7 @@ class Run:
 
     def _average_models(self) -> None:
         if not self._is_together:
-            _write(self._parameters, _mean(_read(self._parameters)))
+            _write(self._parameters, _mean(self._group, _read(self._parameters)))
         self._is_together = True
 
     def _begin_step(self) -> None:
@@ -173,14 +186,15 @@ class Run:
         if self.steps_done == phase["begin"]:
             if phase["begins_with_average"]:
                 self._average_models()
-            if "ddp" in phase and self.steps_done > 0:  # the ranks would drift apart with different states
+            before = [one for one in METHOD["phases"] if one["end"] == self.steps_done]
+            if "ddp" in phase and before and "ddp" not in before[0]:  # with different states, the ranks would drift
                 self.optimizer.state.clear()
             if "rounds" in phase:  # the anchor must be equal on all ranks
                 self._anchor = _read(self._parameters) * phase["begins_with_average"]
-                if phase["rounds"]["momentum"] and not len(self._velocity):
+                if phase["rounds"]["momentum"] is not None and not len(self._velocity):
                     self._velocity = torch.zeros_like(self._anchor)
         if gossip := phase.get("gossip"):
-            mix = functools.partial(_mixed, gossip, self.steps_done - phase["begin"])
+            mix = functools.partial(_mixed, self._group, gossip, self.steps_done - phase["begin"])
             if gossip["order"] == "combine_then_compute":
                 _write(self._parameters, mix(_read(self._parameters)))
             elif gossip["order"] == "combine_then_adapt":
@@ -189,7 +203,8 @@ class Run:
 
     def _end_gossip(self, gossip: dict[str, Any]) -> None:
         if gossip["order"] == "adapt_then_combine":
-            _write(self._parameters, _mixed(gossip, self.steps_done - self._phase["begin"], _read(self._parameters)))
+            age = self.steps_done - self._phase["begin"]
+            _write(self._parameters, _mixed(self._group, gossip, age, _read(self._parameters)))
         elif gossip["order"] == "combine_then_adapt":
             _write(self._parameters, _read(self._parameters) + self._pending.pop()[2]())
 
@@ -200,9 +215,9 @@ class Run:
         if ((age + 1) % rounds["period"] == 0 or step + 1 == self._phase["end"]) and due < METHOD["steps"]:
             fragment = age // rounds["period"] % rounds["fragments"]
             part = self._part(fragment, rounds)
-            mean: Callable[[Tensor], Tensor] = _mean
+            mean = functools.partial(_mean, self._group)
             if rounds["int8_block"]:
-                mean = functools.partial(_int8_mean, blocks=_blocks(self._sizes, part, rounds["int8_block"]))
+                mean = functools.partial(_int8_mean, self._group, _blocks(self._sizes, part, rounds["int8_block"]))
             delta = self._anchor[part] - _read(self._parameters)[part]
             result = self._background.start(mean, delta) if rounds["delay"] else functools.partial(mean, delta)
             self._pending.append((due, fragment, result))
@@ -215,7 +230,7 @@ class Run:
 
     def _outer_step(self, part: slice, delta: Tensor, rounds: dict[str, Any]) -> None:
         """With a rate of 1 and no momentum, it is the plain average of local SGD."""
-        if momentum := rounds["momentum"]:
+        if (momentum := rounds["momentum"]) is not None:
             velocity = self._velocity[part].mul_(momentum).add_(delta)
             delta = delta + momentum * velocity if rounds["nesterov"] else velocity
         self._anchor[part] -= rounds["rate"] * delta
@@ -251,20 +266,22 @@ class _Background:
         return waited
 
 
-def _check_arguments(model: nn.Module, optimizer: Any, scheduler: Any, statistics_from: Any) -> None:
+def _check_arguments(model: nn.Module, optimizer: Any, scheduler: Any) -> None:
     if dist.get_world_size() != METHOD["ranks"]:
         raise ValueError(f"the method is for {METHOD['ranks']} ranks, but there are {dist.get_world_size()}")
     if isinstance(model, DistributedDataParallel):
         raise ValueError("model: pass the model itself, since Run wraps it where the method needs that")
     if optimizer is None and METHOD["optimizer"] is None:
         raise ValueError("optimizer: the simulation had a custom optimizer, so pass the same")
-    if scheduler is not None and len({rate for _, rate in METHOD["rates"]}) > 1:
+    if optimizer is not None and not (isinstance(optimizer, Optimizer) and optimizer.param_groups[0]["lr"] > 0):
+        raise ValueError("optimizer: expected a single optimizer, whose first group has a positive learning rate")
+    is_constant = len({rate for _, rate in METHOD["rates"]}) == 1
+    if callable(scheduler) and not is_constant:
         raise ValueError("scheduler: the method has its own learning rate schedule")
-    has_statistics = any(isinstance(one, nn.modules.batchnorm._BatchNorm) for one in model.modules())
-    if has_statistics and METHOD["recomputes_statistics"] and statistics_from is None:
-        raise ValueError(
-            "statistics_from: the method recomputes batch-norm statistics at the end, so pass a DataLoader"
-        )
+    if scheduler is ... and is_constant and METHOD["optimizer"] is None:
+        raise ValueError("scheduler: pass the simulation's scheduler, or None if it had none")
+    if hasattr(model, "on_round_start") or hasattr(model, "on_round_end"):
+        raise ValueError("model: its hooks on_round_start and on_round_end wouldn't be called")
 
 
 def _optimizer_of(parameters: Sequence[Tensor]) -> Optimizer:
@@ -274,10 +291,10 @@ def _optimizer_of(parameters: Sequence[Tensor]) -> Optimizer:
     return getattr(torch.optim, name)([{"params": decayed}, {"params": spared, "weight_decay": 0}], lr=1, **options)
 
 
-def _wrapped(model: nn.Module) -> DistributedDataParallel:
+def _wrapped(model: nn.Module, **options: Any) -> DistributedDataParallel:
     """Each rank keeps its own buffers. PyTorch 2.13 has renamed that option."""
     is_new = "forward_sync_buffers" in inspect.signature(DistributedDataParallel).parameters
-    options: dict[str, Any] = {"forward_sync_buffers" if is_new else "broadcast_buffers": False}
+    options["forward_sync_buffers" if is_new else "broadcast_buffers"] = False
     return DistributedDataParallel(model, **options)
 
 
@@ -291,28 +308,29 @@ def _write(tensors: Sequence[Tensor], values: Tensor) -> None:
         one.copy_(part.view_as(one))
 
 
-def _mean(values: Tensor) -> Tensor:
-    dist.all_reduce(values)
+def _mean(group: Any, values: Tensor) -> Tensor:
+    dist.all_reduce(values, group=group)
     return values.div_(dist.get_world_size())
 
 
-def _mixed(gossip: dict[str, Any], age: int, x: Tensor) -> Tensor:
+def _mixed(group: Any, gossip: dict[str, Any], age: int, x: Tensor) -> Tensor:
     """Returns this rank's row of WX, after the gossip rounds of a step."""
     rank, ranks = dist.get_rank(), dist.get_world_size()
+    device, x = x.device, x.cpu() if dist.get_backend() == "gloo" else x  # gloo can't send from a GPU
     others = [(rank + distance) % ranks for distance in range(1, ranks)]
     for number in range(age * gossip["rounds"], (age + 1) * gossip["rounds"]):
         w = gossip["weights"][number % len(gossip["weights"])]
         received = {sender: torch.empty_like(x) for sender in w[rank] if sender != rank}
         # With gloo, the notice of a receive would queue behind our own message if the sends came first.
-        calls = [dist.P2POp(dist.irecv, one, sender) for sender, one in received.items()]
-        calls += [dist.P2POp(dist.isend, x, receiver) for receiver in others if rank in w[receiver]]
+        calls = [dist.P2POp(dist.irecv, one, sender, group) for sender, one in received.items()]
+        calls += [dist.P2POp(dist.isend, x, receiver, group) for receiver in others if rank in w[receiver]]
         for work in dist.batch_isend_irecv(calls) if calls else ():
             work.wait()
         mixed = torch.zeros_like(x)
         for sender, weight in w[rank].items():
             mixed.add_(received.get(sender, x), alpha=weight)
         x = mixed
-    return x
+    return x.to(device)
 
 
 def _blocks(sizes: Sequence[int], part: slice, length: int) -> list[list[int]]:
@@ -325,7 +343,7 @@ def _blocks(sizes: Sequence[int], part: slice, length: int) -> list[list[int]]:
     return blocks
 
 
-def _int8_mean(values: Tensor, blocks: list[list[int]]) -> Tensor:
+def _int8_mean(group: Any, blocks: list[list[int]], values: Tensor) -> Tensor:
     """Each rank receives its blocks from all others, averages them in full precision, and quantizes them again."""
     rank, size, device = dist.get_rank(), values.element_size(), values.device
     width = -(-max(sum(own) + size * len(own) for own in blocks) // size) * size  # aligns the scales
@@ -347,8 +365,8 @@ def _int8_mean(values: Tensor, blocks: list[list[int]]) -> Tensor:
 
     sent = torch.stack([encoded(part, owner) for owner, part in enumerate(values.split(list(map(sum, blocks))))])
     received = torch.empty_like(sent)
-    dist.all_to_all_single(received, sent)
-    dist.all_gather(list(sent), encoded(decoded(received, rank).mean(0), rank))
+    dist.all_to_all_single(received, sent, group=group)
+    dist.all_gather(list(sent), encoded(decoded(received, rank).mean(0), rank), group)
     return torch.cat([decoded(message, owner) for owner, message in enumerate(sent)])
 
 

@@ -46,7 +46,10 @@ bool is_complete(const Probe& probe) {
     return rows.size() == ranks && std::ranges::all_of(rows, is_row);
   };
   return ranks >= 2 && is_square(probe.latency) && is_square(probe.alone) &&
-         is_square(probe.together) && (probe.steps.empty() || probe.steps.size() == ranks) &&
+         is_square(probe.together) &&
+         std::ranges::all_of(std::views::iota(0uz, ranks),
+                             [&](std::size_t i) { return probe.alone[(i + 1) % ranks][i] > 0; }) &&
+         (probe.steps.empty() || probe.steps.size() == ranks) &&
          (probe.backend == "gloo" || probe.backend == "nccl") && !probe.checks.empty() &&
          std::ranges::all_of(probe.checks, [](auto& one) { return std::get<3>(one) > 0; });
 }
@@ -98,7 +101,8 @@ std::string matrix_text(std::size_t ranks, const auto& from_to) {
   return text + "]";
 }
 
-// A host's port carries at least its fastest single flow, and the sum of its concurrent ones.
+// A host's port carries at least its fastest single flow, and the sum of its concurrent ones. A
+// pair that wasn't measured gets the rate to the sender's peer with the most similar latency.
 std::string links_text(const Probe& probe) {
   const std::size_t ranks = probe.latency.size();
   const auto capacity = [](const ByRank& alone, const ByRank& together) {
@@ -118,9 +122,12 @@ std::string links_text(const Probe& probe) {
     return in_ms((probe.latency[from][to] + probe.latency[to][from]) / 2);
   };
   const auto bandwidth = [&](std::size_t from, std::size_t to) {
-    const double unmeasured =
-        std::min(std::ranges::max(sent_by(probe.alone, from)), std::ranges::max(probe.alone[to]));
-    return in_mbits(probe.alone[to][from] > 0 ? probe.alone[to][from] : unmeasured);
+    const auto unlikeness = [&](std::size_t peer) {
+      return std::tuple(probe.alone[peer][from] == 0, peer != to,
+                        std::abs(probe.latency[from][peer] - probe.latency[from][to]));
+    };
+    return in_mbits(
+        probe.alone[std::ranges::min(std::views::iota(0uz, ranks), {}, unlikeness)][from]);
   };
   return fmt::format(
       "sharing = \"flows\"\nport = {}\nupload = {}\nfabric.kind = \"regions\"\n"

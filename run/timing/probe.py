@@ -139,11 +139,12 @@ def _seconds_per_step(algorithm: str, size: int, pause: float) -> float:
 
 def _step_time(step: Callable[[], object]) -> list[float]:
     """Returns the mean seconds of a step while all ranks train, and the standard deviation of their logarithm."""
-    for _ in range(REPEATS):
-        step()
-    dist.barrier()
+    step()
+    start = _now()
+    step()
+    slowest = max(seconds for (seconds,) in _gathered([_now() - start]))
     ends = [_now()]
-    while len(ends) <= REPEATS or ends[-1] - ends[0] < 5:
+    for _ in range(max(REPEATS, min(round(5 / slowest), 10_000))):
         step()
         ends.append(_now())
     seconds = [end - begin for begin, end in zip(ends, ends[1:], strict=False)]

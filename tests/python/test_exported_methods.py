@@ -39,6 +39,15 @@ METHODS = {
     "mixed_first": {"algorithm": {"kind": "dsgd", "order": "combine_then_compute"}, **ONE_PEER},
     "local": {"algorithm": LOCAL, "optimizer.clip_norm": 0.3, **STOP},
     "local_with_norm": {"algorithm": LOCAL},
+    "diloco_with_norm": {"algorithm": DILOCO},
+    "two_of_a_kind": {
+        "phase": [
+            {"until": 0.2, "algorithm": DDP},
+            {"until": 0.4, "algorithm": DDP, **ONE_PEER},
+            {"until": 0.7, "algorithm": {**DILOCO, "outer_momentum": 0}},
+            {"algorithm": DILOCO},
+        ]
+    },
     "post_local": in_phases(DDP, LOCAL),
     "diloco": {"algorithm": DILOCO},
     "streaming": {"algorithm": STREAMING},

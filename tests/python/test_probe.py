@@ -61,6 +61,16 @@ def test_it_recovers_two_regions_and_a_slow_upload():
     assert list(map(number, found["upload"])) == pytest.approx([40 * PAYLOAD] * 3 + [10 * PAYLOAD], rel=0.2)
 
 
+def test_a_pair_that_was_not_measured_is_like_the_peer_at_its_distance():
+    ranks = range(8)
+    latency = [[(i != j) * (1e-3 if i // 4 == j // 4 else 0.03) for j in ranks] for i in ranks]
+    rates = [[((i - j) % 8 in (1, 4, 7)) * (1e8 if i // 4 == j // 4 else 1e6) for j in ranks] for i in ranks]
+    found = {"probe": 1, "backend": "gloo", "latency": latency, "rate_alone": rates, "rate_together": rates}
+    pathlib.Path("probe.json").write_text(json.dumps({**found, "checks": [["allreduce", 1000, 0, 1.0]]}))
+    bandwidths = consim.calibrate("probe.json").scenario["cluster"]["network"]["fabric"]["bandwidth"]
+    assert bandwidths[1] == [800] * 4 + [8] * 4
+
+
 @pytest.mark.parametrize("text", ["", "[]", "topology.nodes = 4", json.dumps({"probe": 1, "latency": [[0]]})])
 def test_another_file_is_rejected(text):
     pathlib.Path("probe.json").write_text(text)
@@ -72,7 +82,9 @@ def test_another_file_is_rejected(text):
 def test_the_tutorial_runs_on_one_machine():
     page = (TOP / "docs/tutorial-cluster.md").read_text(encoding="utf-8").replace('"steps": 120', '"steps": 20')
     page = page.replace('output_dir="methods"', 'output_dir="methods", lengths=[1], rates=[0.2], seeds=2')
-    for name, text in zip(("task", "measure", "choose", "train"), re.findall(r"(?s)```python\n(.*?)```", page), strict=True):
+    for name, text in zip(
+        ("task", "measure", "choose", "train"), re.findall(r"(?s)```python\n(.*?)```", page), strict=True
+    ):
         pathlib.Path(f"{name}.py").write_text(text)
     local = "-m torch.distributed.run --local-addr=127.0.0.1 --nproc-per-node=4 --rdzv-backend c10d --rdzv-endpoint"
     starts = {"consim": "-m consim", "python": "", r"torchrun .* HOST": f"{local} 127.0.0.1:0"}

@@ -36,6 +36,7 @@ def scheduler_of(optimizer, steps):
 def new_run(name, device):
     model = model_of(name, device)
     own = {"optimizer": optimizer_of(model, 1.0)} if "own" in name else {}
+    own["statistics_from"] = [[torch.cat([shard(rank)[0] for rank in range(RANKS)])]]
     return importlib.import_module(name).Run(model, **own, scheduler=scheduler_of if "scheduler" in name else None)
 
 
@@ -53,6 +54,8 @@ def trained(name, pauses=(), device="cpu"):
         nn.functional.cross_entropy(run.module(x[batches % len(x)]), y[batches % len(x)]).backward()
         run.step()
         batches += 1
+        if pauses:  # a program's own collective, while the method's may be under way
+            dist.all_reduce(torch.zeros(1))
     run.finish()
     dist.barrier()
     return run.model.state_dict(), time.time() - start
