@@ -14,6 +14,7 @@
 #include "run/timing/remedies.h"
 #include "run/timing/retiming.h"
 #include "scenarios/loading/stored.h"
+#include "sim/algorithms/round_averages.h"
 
 namespace consim::run {
 namespace {
@@ -61,8 +62,12 @@ std::int64_t once_ns(const scenarios::Scenario& stored, const results::ResultFil
     if (has_initial_average(algorithm_of(stored, i)))  // the timeline ends too early
       return Retiming(file).with({}).once.count();
   const auto rule = rule_of(algorithm_of(stored, 0));
+  const auto is_free = [](const sim::Exchange& one) {
+    return sim::is_opening_average(one) && !one.is_download;
+  };
   if (!pays_for_start(file.summary.attributes) &&
-      std::ranges::none_of(rule->exchanges({.first = true}), &sim::Exchange::is_download))
+      (sim::is_asynchronous(rule->mixing()) ||
+       std::ranges::any_of(rule->exchanges({.first = true}), is_free)))
     return 0;
   return has_initial_average(algorithm_of(stored, 0)) ? first_collective_ns(file) : 0;
 }

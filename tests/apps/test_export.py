@@ -177,7 +177,7 @@ class Export(program.ProgramTest):
     def test_wrong_use_is_told(self):
         output = self.folder / "a.h5"
         self.run_ok("run", self.scenario(SHORT), "-o", output, "--quiet")
-        self.refused("export", output, says=["--csv, --hdf5, --tensorboard or --model"])
+        self.refused("export", output, says=["--csv, --hdf5, --tensorboard, --model or --pytorch"])
         (self.folder / "b").mkdir()
         other = self.folder / "b" / "a.h5"
         self.run_ok("run", self.scenario(SHORT), "-o", other, "--quiet", "--set", "seed=2")

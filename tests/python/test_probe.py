@@ -15,7 +15,7 @@ from environment import launches
 import consim
 
 pytestmark = pytest.mark.filterwarnings("ignore::consim.ConsimWarning")
-TOP = pathlib.Path(os.environ["CONSIM_SOURCE_DIR"])
+TOP = pathlib.Path(__file__).resolve().parents[2]
 PAYLOAD = 1448 / 1514  # of a TCP packet
 
 

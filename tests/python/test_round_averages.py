@@ -587,7 +587,7 @@ def test_a_stored_result_is_timed_again_without_its_model():
     explanation = consim.open_result(result.path).explain(what_if=True)
     assert explanation.parts.nanoseconds.sum() == round(result.simulated_seconds * 1e9)
     found = explanation.what_if.set_index("change").seconds["node 3 as fast as the fastest"]
-    assert round(found * 1e6, 3) == rounds(Loop(PERCEPTRON), FEEDBACK).time
+    assert round(found * 1e6, 3) == rounds(Loop(PERCEPTRON, charges_opening=False), FEEDBACK).time
 
 
 @pytest.mark.parametrize("name", ["phases", "delay"])

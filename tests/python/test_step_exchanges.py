@@ -198,6 +198,8 @@ class Drawn(consim.Rule):
                 for _, names, exact in (one for one in exchanges if one[0] == order):
                     for w in [numpy.full((NODES, NODES), 1 / NODES)] if exact else gossip:
                         state |= {name: w @ state[name] for name in names}
+                        if exact and exchanges is self.plan[0] and order == 0 and "x" in names:
+                            continue  # the initial model is free
                         sent += all_reduce(len(names))[1] if exact else len(names) * BYTES * ((w > 0).sum() - NODES)
             used += rounds * any(not exact for *_, exact in exchanges)
         return state["x"], sent
