@@ -192,7 +192,7 @@ def finalists(runs: Runs, reference: Keys, cluster: Keys, budget: float) -> list
 def recommended(answer: consim.Comparison) -> Keys:
     """Returns the keys of the recommendation's whole run."""
     found = tomllib.loads(answer.recommended.read_text())
-    keys = {name: found[name] for name in ("algorithm", "topology", "phase") if name in found}
+    keys: Keys = {name: found[name] for name in ("algorithm", "topology", "phase") if name in found}
     keys["optimizer.learning_rate"] = found["optimizer"]["learning_rate"]
     keys |= {f"run.{name}": found["run"][name] for name in ("steps", "evaluate_every_steps")}
     if answer.table.tuned.iloc[0].get("accumulation", 1) > 1:

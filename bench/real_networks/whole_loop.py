@@ -68,7 +68,13 @@ def run_rank(rank: int, program: pathlib.Path, data: dict[str, tuple[Tensor, Ten
     model, code, output = perceptron(), runpy.run_path(str(program)), program.with_suffix(".json")
     if "measure" in code:
         optimizer, stream = torch.optim.SGD(model.parameters(), 0.01, momentum=0.9), batches(*data["train"], BATCH)
-        code["measure"](lambda: (optimizer.zero_grad(), backward(model, next(stream)), optimizer.step()), output)
+
+        def step() -> None:
+            optimizer.zero_grad()
+            backward(model, next(stream))
+            optimizer.step()
+
+        code["measure"](step, output)
         return dist.destroy_process_group()
     run = code["Run"](model)
     stream, start = batches(*data["train"], run.batch_size), time.perf_counter()
