@@ -388,7 +388,8 @@ def an_evaluation_can_be_interrupted():
             batches.append(signal.raise_signal(signal.SIGINT) if len(batches) == 25 else None)
         return compute(name, overload, args, kwargs)
 
-    options = {"batches": 10, "set": ALL_EVALUATIONS, "metrics": {"mean": lambda logits, _: logits.mean()}}
+    keys = {**ALL_EVALUATIONS, "run.evaluation_batch_size": 4 * BATCH}
+    options = {"batches": 10, "set": keys, "metrics": {"mean": lambda logits, _: logits.mean()}}
     with mock.patch.object(stand_in, "compute", interrupting), CHECK.assertRaises(KeyboardInterrupt):
         run(output="interrupted.h5", overwrite=True, **options)
     assert len(batches) < 30
