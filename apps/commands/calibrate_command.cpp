@@ -14,6 +14,7 @@
 #include "run/inputs/scenario_source.h"
 #include "run/timing/calibration.h"
 #include "run/timing/probe.h"
+#include "scenarios/loading/examples.h"
 #include "scenarios/loading/load.h"
 
 namespace consim::apps {
@@ -70,10 +71,15 @@ Json calibration_json(const run::Calibration& found) {
 }
 
 int calibrate_from_probe(const CalibrateOptions& options) {
+  if (std::ranges::contains(scenarios::example_names(), options.scenario))
+    throw base::InputError(
+        base::Problem{.key = "--measured", .what = "is required for a scenario"});
   const run::ProbedCluster found = run::probed_cluster(options.scenario);
   if (!options.output.empty()) analysis::write_file(options.output, found.toml, options.overwrite);
+  Json result = calibration_json({{}, found.differences, {}, {}});
+  result["cluster"] = found.toml;
   if (options.json)
-    print_json(calibration_json({{}, found.differences, {}, {}}));
+    print_json(result);
   else
     print_text(found.toml + "\n" + measurement_table(found.checks.rows, found.differences));
   return kDone;

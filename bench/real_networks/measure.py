@@ -6,11 +6,9 @@ Each method gets its own network, processes and connections. Pairs that the file
 """
 
 import argparse
-import datetime
 import gc
 import multiprocessing
 import multiprocessing.connection
-import os
 import pathlib
 import statistics
 import sys
@@ -31,12 +29,7 @@ def seconds_waited_for_cpu() -> float:
 
 
 def run_rank(rank: int, hosts: int, cluster: Cluster, method: str, results: multiprocessing.Queue) -> None:
-    network.end_with_parent()
-    network.enter(rank)
-    os.environ["GLOO_SOCKET_IFNAME"] = "wire"
-    dist.init_process_group("gloo", f"file://{network.PRIVATE}/store", datetime.timedelta(seconds=120), hosts, rank)
-    for thread in os.listdir("/proc/self/task"):
-        os.sched_setscheduler(int(thread), os.SCHED_RR, os.sched_param(network.PRIORITY))
+    network.join(rank, hosts)
     before, start = seconds_waited_for_cpu(), time.perf_counter()
     blocks = loops.block_times(method, cluster)
     waited = (seconds_waited_for_cpu() - before) / (time.perf_counter() - start)

@@ -6,10 +6,13 @@ mounted privately, so the kernel removes them with their processes, however thes
 """
 
 import ctypes
+import datetime
+import os
 import pathlib
 import signal
 import subprocess
 
+import torch.distributed as dist
 from clusters import Cluster
 
 PRIORITY = 5  # real-time priority of the ranks
@@ -31,6 +34,16 @@ def enter(host: int) -> None:
     """Moves the calling thread, and those that it starts, to a host."""
     with open(PRIVATE / f"netns/host{host}") as file:
         libc("setns", file.fileno(), CLONE_NEWNET)
+
+
+def join(rank: int, hosts: int) -> None:
+    """Makes the calling process a rank of gloo on its own host, with real-time priority."""
+    end_with_parent()
+    enter(rank)
+    os.environ["GLOO_SOCKET_IFNAME"] = "wire"
+    dist.init_process_group("gloo", f"file://{PRIVATE}/store", datetime.timedelta(seconds=120), hosts, rank)
+    for thread in os.listdir("/proc/self/task"):
+        os.sched_setscheduler(int(thread), os.SCHED_RR, os.sched_param(PRIORITY))
 
 
 def run(command: str, *lines: str) -> None:

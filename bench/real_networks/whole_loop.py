@@ -8,16 +8,15 @@ a few cores.
 """
 
 import argparse
-import datetime
 import json
 import multiprocessing
-import os
 import pathlib
 import runpy
 import subprocess
 import sys
 import time
 import tomllib
+import zlib
 from collections.abc import Iterator
 from typing import Any
 
@@ -45,7 +44,7 @@ def perceptron() -> nn.Module:
 
 
 def batches(x: Tensor, y: Tensor, size: int) -> Iterator[tuple[Tensor, Tensor]]:
-    generator = torch.Generator().manual_seed(0)
+    generator = torch.Generator().manual_seed(torch.initial_seed())
     while True:
         own = torch.randperm(len(x), generator=generator)[dist.get_rank() :: RANKS]
         yield from ((x[part], y[part]) for part in own.split(size) if len(part) == size)
@@ -58,13 +57,8 @@ def backward(model: nn.Module, batch: tuple[Tensor, Tensor]) -> None:
 
 def run_rank(rank: int, program: pathlib.Path, data: dict[str, tuple[Tensor, Tensor]]) -> None:
     """Runs the probe or a method, and writes the file of the same name with .json."""
-    network.end_with_parent()
-    network.enter(rank)
-    os.environ["GLOO_SOCKET_IFNAME"] = "wire"
-    dist.init_process_group("gloo", f"file://{network.PRIVATE}/store", datetime.timedelta(seconds=120), RANKS, rank)
-    for thread in os.listdir("/proc/self/task"):
-        os.sched_setscheduler(int(thread), os.SCHED_RR, os.sched_param(network.PRIORITY))
-    torch.manual_seed(0)
+    network.join(rank, RANKS)
+    torch.manual_seed(zlib.crc32(f"{program.parent.name} {program.name}".encode()))
     model, code, output = perceptron(), runpy.run_path(str(program)), program.with_suffix(".json")
     if "measure" in code:
         optimizer, stream = torch.optim.SGD(model.parameters(), 0.01, momentum=0.9), batches(*data["train"], BATCH)

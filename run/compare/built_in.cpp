@@ -125,16 +125,33 @@ Scenario with_bits(const Scenario& base, const sim::RuleConfig& rule, double bit
   return with_algorithm(base, algorithm);
 }
 
-// Returns DiLoCo and Streaming DiLoCo. Their grids begin with the period.
+Scenario on_graph(Scenario scenario, const char* family) {
+  scenario.topology =
+      topologies::parse_topology_spec(fmt::format("{}:n={}", family, nodes(scenario.topology)));
+  for (scenarios::Phase& phase : scenario.phase) phase.topology.reset();
+  return scenario;
+}
+
+// Each node sends to all others. Returns the fractions with which that is less than the two models
+// of an all-reduce.
+Values sparse_fractions(const Scenario& base) {
+  constexpr double kEntrySize = (12 + 2) / 32.0;  // an index and a code, against a float32
+  Values fractions = {0.02, 0.08, 0.32};
+  std::erase_if(fractions,
+                [&](double one) { return (nodes(base.topology) - 1) * one * kEntrySize > 2; });
+  return fractions;
+}
+
+// Returns DiLoCo and its relatives.
 std::vector<Method> with_outer_steps(const Scenario& base, const Grid& periods, double steps,
                                      const Overheads& overheads) {
   const Grid bits = bits_for(overheads);
   const Grid rates = grid("outer_learning_rate", {0.4, 0.7, 1, 1.5}, 1, false);
   const Grid momenta = grid("outer_momentum", {0, 0.3, 0.5, 0.7, 0.9}, 0.5, false);
-  // A fragment's average overlaps with a whole period, so no longer period saves time.
+  // A period that hides a fragment's average is the fastest, but a longer one may learn better.
   const double fragment = overheads.latency + overheads.transfer / kFragments;
   const Grid streamed =
-      grid("period", doublings(1, kNegligible * fragment, steps / (2 * kFragments)),
+      grid("period", doublings(1, 2 * kNegligible * fragment, steps / (2 * kFragments)),
            steps / (kFewestRounds * kFragments));
   const auto diloco = [&](const Values& at) {
     return with_bits(base, sim::DiLoCo::Config{static_cast<int>(at[0]), at[1], at[2]}, at[3]);
@@ -144,9 +161,21 @@ std::vector<Method> with_outer_steps(const Scenario& base, const Grid& periods, 
     return with_bits(base, sim::StreamingDiLoCo::Config{period, at[1], at[2], kFragments, period},
                      at[3]);
   };
-  return {tuned_over("diloco", "DiLoCo", {periods, rates, momenta, bits}, diloco),
-          tuned_over("streaming-diloco", "Streaming DiLoCo", {streamed, rates, momenta, bits},
-                     streaming)};
+  const auto sparse = [&](const Values& at) {
+    const sim::SparseLoCo::Config rule{.period = static_cast<int>(at[0]),
+                                       .outer_learning_rate = at[1],
+                                       .compression = sim::ChunkedTopK{at[2]}};
+    return on_graph(with_algorithm(base, {rule}), "complete");
+  };
+  std::vector<Method> all = {
+      tuned_over("diloco", "DiLoCo", {periods, rates, momenta, bits}, diloco),
+      tuned_over("streaming-diloco", "Streaming DiLoCo", {streamed, rates, momenta, bits},
+                 streaming)};
+  // An entry that few nodes send has their whole error feedback, so the outer rates are lower.
+  const Grid lower = grid("outer_learning_rate", {0.1, 0.2, 0.4, 0.7, 1}, 0.4, false);
+  if (const Grid kept = grid("fraction", sparse_fractions(base), 0.08); !kept.values.empty())
+    all.push_back(tuned_over("sparseloco", "SparseLoCo", {periods, lower, kept}, sparse));
+  return all;
 }
 
 std::vector<Method> default_methods(const Scenario& base, const GivenLength& given,
@@ -159,11 +188,8 @@ std::vector<Method> default_methods(const Scenario& base, const GivenLength& giv
     return with_bits(base, rule, at[1]);
   };
   const auto gossip = [&](const Values&) {
-    Scenario scenario = with_algorithm(base, {sim::Dsgd::Config{sim::Order::kCombineThenAdapt}});
-    scenario.topology = topologies::parse_topology_spec(
-        fmt::format("one_peer_exponential:n={}", nodes(base.topology)));
-    for (scenarios::Phase& phase : scenario.phase) phase.topology.reset();
-    return scenario;
+    return on_graph(with_algorithm(base, {sim::Dsgd::Config{sim::Order::kCombineThenAdapt}}),
+                    "one_peer_exponential");
   };
   std::vector<Method> all = with_outer_steps(base, periods, steps, overheads);
   all.push_back(tuned_over("local", "Local SGD", {periods, bits_for(overheads)}, local));

@@ -6,6 +6,7 @@
 //   ddp-then-local      the same after DDP in the first phase
 //   diloco              the period, the outer rate and momentum, and 8 or 32 bits
 //   streaming-diloco    the same, with four fragments that each overlap with a whole period
+//   sparseloco          the period, the outer rate, and the fraction of the entries that is sent
 //
 // The scenario's own algorithm takes part as it is. Periods and accumulation double until
 // communication adds at most 5 % to the compute time, and 8 bits are a candidate only where the
@@ -21,7 +22,7 @@
 
 namespace consim::run {
 
-inline constexpr std::size_t kMaxDefaultMethods = 6;  ///< that with_all_methods() adds
+inline constexpr std::size_t kMaxDefaultMethods = 7;  ///< that with_all_methods() adds
 
 /// What communication costs on a cluster, in compute times of a step.
 struct Overheads {

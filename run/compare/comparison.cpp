@@ -46,6 +46,17 @@ Lines tuned_lines(const ComparisonAnswer& answer) {
   return lines;
 }
 
+std::string export_line(const std::string& name, const scenarios::Scenario& scenario,
+                        const fs::path& file) {
+  if (const std::vector<base::Problem> obstacles = obstacles_to_export(scenario);
+      !obstacles.empty())
+    return fmt::format("consim export doesn't cover this run of {} ({}: {}).\n", name,
+                       obstacles.front().key, obstacles.front().what);
+  const std::string nearby = fs::proximate(file).string();
+  return fmt::format("To train with {} on a real cluster: consim export {} --pytorch method.py\n",
+                     name, analysis::shell_word(nearby.starts_with("..") ? file.string() : nearby));
+}
+
 }  // namespace
 
 ComparisonReport compare_methods(const ComparisonDesign& given, const fs::path& folder,
@@ -66,12 +77,8 @@ ComparisonReport compare_methods(const ComparisonDesign& given, const fs::path& 
   write_own(folder / "comparison.json", kComparison, json_of(found));
   Lines below = tuned_lines(answer);
   below.append_range(caveats_of(found));
-  const std::string nearby = fs::proximate(file).string();
-  const std::string next = fmt::format(
-      "To train with {} on a real cluster: consim export {} --pytorch method.py\n",
-      best.method().name, analysis::shell_word(nearby.starts_with("..") ? file.string() : nearby));
   return {answer_text(summary_of(found), table_of(found), below), json_of(found),
-          obstacles_to_export(recommended).empty() ? next : ""};
+          export_line(best.method().name, recommended, file)};
 }
 
 }  // namespace consim::run

@@ -29,7 +29,7 @@ namespace consim::run {
 struct ComparisonReport {
   std::string text;         ///< the sentences, the table and the caveats, for a terminal
   std::string json;         ///< the object that docs/json.md describes
-  std::string export_line;  ///< with the command that exports the recommendation, if that can be
+  std::string export_line;  ///< the command that exports the recommendation, or why none can
 };
 
 /// What the command or Python does for a comparison.

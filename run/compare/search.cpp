@@ -255,6 +255,12 @@ class MethodSearch {
     };
     if (!advance(tuner.within(std::min(limit, tuner.seconds(start)), start.length), INFINITY))
       return way;
+    // Time that no length can use is better spent on communication.
+    const double spare = std::min(earliest_share_ * limit, answer_.reference.cost.seconds);
+    if (const Setting slower = tuner.slowed(way.back(), spare);
+        !passes(way.back()) && slower != way.back())
+      way.push_back(
+          tuner.tuned(slower, tuner.within(tuner.seconds(slower), slower.length), bar_.target));
     const std::int64_t longest = design_.lengths(trials_.length()).back();
     for (double seconds = std::isinf(limit)
                               ? std::max(answer_.reference.cost.seconds, tuner.seconds(start))
@@ -578,7 +584,7 @@ SearchEffort usual_effort(const ComparisonDesign& design) {
     return one.is_built_in || one.variants.size() > 1;
   };
   const auto tuned = static_cast<double>(std::ranges::count_if(design.methods, is_tuned) +
-                                         (design.options.defaults ? 4 : 0));
+                                         (design.options.defaults ? 5 : 0));
   return {methods, least, least * static_cast<double>(methods) + kTuningBudget * tuned};
 }
 

@@ -110,6 +110,23 @@ Setting Tuner::steadied(Setting setting) {
   return setting;
 }
 
+Setting Tuner::slowed(Setting setting, double most_seconds) {
+  const Method& method = *setting.method;
+  const std::int64_t longest = design_.lengths(trials_.length()).back();
+  const auto time_of = [&](std::size_t variant) {
+    return seconds({&method, variant, longest, setting.rate});
+  };
+  for (std::size_t h = 0; h < method.tuned.size(); ++h)
+    for (const std::size_t step : {1uz, -1uz})
+      for (std::size_t next = method.candidate(setting.index, h) + step;
+           method.tuned[h].is_ordered && next < method.tuned[h].candidates.size(); next += step) {
+        const std::size_t other = method.with(setting.index, h, next);
+        if (time_of(other) <= time_of(setting.index) || time_of(other) > most_seconds) break;
+        setting.index = other;
+      }
+  return setting;
+}
+
 Tuner::Fit Tuner::within(double most_seconds, std::int64_t longest) {
   return [=, this](const Setting& setting) {
     std::int64_t found = 0;

@@ -46,6 +46,9 @@ class Tuner {
   /// Chooses with all seeds between the rate and lower ones, since one seed favors rates at the
   /// edge of stability.
   Setting steadied(Setting setting);
+  /// Steps to ever slower variants, which communicate more, while their longest run takes at most
+  /// `seconds`.
+  Setting slowed(Setting setting, double seconds);
 
   /// Returns the fit of the greatest length of the grid whose estimated time is within `seconds`.
   Fit within(double seconds, std::int64_t longest = INT64_MAX);

@@ -21,7 +21,7 @@ using scenarios::Scenario;
 
 constexpr double kRateTolerance = 1e-7;  // of the largest rate, which is float32's rounding
 
-/// The rounds of local SGD, DiLoCo and Streaming DiLoCo, in the terms of the last.
+/// The rounds of local SGD and of DiLoCo's family, in the terms of Streaming DiLoCo.
 struct OuterSteps {
   sim::StreamingDiLoCo::Config of;
   bool is_nesterov = true;
@@ -34,6 +34,8 @@ std::optional<OuterSteps> outer_steps_of(const AlgorithmConfig& algorithm) {
   if (const auto* rule = std::get_if<sim::DiLoCo::Config>(&algorithm.rule))
     return OuterSteps{{rule->period, rule->outer_learning_rate, rule->outer_momentum, 1, 0},
                       rule->outer_nesterov};
+  if (const auto* rule = std::get_if<sim::SparseLoCo::Config>(&algorithm.rule))
+    return OuterSteps{{rule->period, rule->outer_learning_rate, 0, 1, 0}, false, false};
   if (const auto* rule = std::get_if<sim::LocalSgd::Config>(&algorithm.rule); rule && rule->exact)
     return OuterSteps{{rule->period, 1, 0, 1, 0}, false, false};
   if (std::holds_alternative<sim::Centralized::Config>(algorithm.rule) &&
@@ -52,6 +54,12 @@ AlgorithmConfig covered_part(const AlgorithmConfig& given) {
   if (const auto& by = round.averaging.compression;
       by && std::holds_alternative<sim::Int8>(*by) && outer_steps_of(given))
     covered.round.averaging.compression = by;
+  if (auto* rule = std::get_if<sim::SparseLoCo::Config>(&covered.rule)) {
+    if (!std::holds_alternative<sim::ChunkedTopK>(rule->compression))
+      rule->compression = sim::ChunkedTopK{};
+    std::get<sim::ChunkedTopK>(rule->compression).two_bits = true;
+    rule->average_over = sim::AverageOver::kSenders;
+  }
   return covered;
 }
 
@@ -89,7 +97,8 @@ void add_obstacles_of_phase(const Scenario& scenario, std::size_t phase,
   else if (!gossips && !averages_gradients(algorithm) && !outer_steps_of(algorithm))
     problems.add({.key = key + ".kind",
                   .what = fmt::format("{} can't be exported", sim::rule_name(algorithm.rule)),
-                  .allowed = "expected allreduce, dsgd, local_sgd, diloco or streaming_diloco"});
+                  .allowed = "expected allreduce, dsgd, local_sgd, diloco, streaming_diloco or "
+                             "sparseloco"});
   if (gossips && topology.mixing.period() == 0)
     problems.add({.key = "topology",
                   .what = "a graph that is resampled in each round can't be exported",
@@ -186,6 +195,14 @@ std::string gossip_text(const PhaseParts& phase, sim::Order order) {
   return text + "            ]}";
 }
 
+std::string sparse_text(const sim::RuleConfig& config) {
+  const auto* rule = std::get_if<sim::SparseLoCo::Config>(&config);
+  if (rule == nullptr) return "None";
+  const auto& top = std::get<sim::ChunkedTopK>(rule->compression);
+  return fmt::format(R"({{"decay": {}, "fraction": {}, "chunk": {}}})", rule->decay, top.fraction,
+                     top.chunk);
+}
+
 // A short last round begins only when all averages are applied (sim/algorithms/exact_averages.h).
 std::string rounds_text(const PhaseParts& phase, std::int64_t end) {
   const auto [rule, is_nesterov, has_momentum] = *outer_steps_of(phase.algorithm);
@@ -194,11 +211,12 @@ std::string rounds_text(const PhaseParts& phase, std::int64_t end) {
       R"("rounds": {{
                 "period": {}, "fragments": {}, "delay": {}, "all_due_from": {}, "int8_block": {},
                 "rate": {}, "momentum": {}, "nesterov": {}, "local_weight": {},
+                "sparse": {},
             }})",
       rule.period, rule.parts, rule.delay, end - ((end - phase.start) % rule.period == 0 ? 1 : 2),
       by ? std::to_string(std::get<sim::Int8>(*by).block) : "None", rule.outer_learning_rate,
       has_momentum ? fmt::format("{}", rule.outer_momentum) : "None", python_bool(is_nesterov),
-      rule.delay == 0 ? 0 : rule.kept);
+      rule.delay == 0 ? 0 : rule.kept, sparse_text(phase.algorithm.rule));
 }
 
 std::string phases_text(const Assembly& parts) {

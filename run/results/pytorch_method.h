@@ -5,8 +5,8 @@
 // The file is pytorch_method.py, with everything that the library resolves as data: the phases'
 // steps, the mixing weights, and the learning rates as a polyline that is within 1e-7 of their
 // maximum. It covers DDP, D-SGD on a static or periodic graph, local SGD with exact averages,
-// DiLoCo and Streaming DiLoCo, the last three also with int8. Keys that only describe the cluster's
-// speed, the model, the data or the measurements have no part in it.
+// DiLoCo and Streaming DiLoCo, the last three also with int8, and SparseLoCo. Keys that only
+// describe the cluster's speed, the model, the data or the measurements have no part in it.
 #pragma once
 
 #include <optional>

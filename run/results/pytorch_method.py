@@ -18,7 +18,7 @@ import functools
 import inspect
 import itertools
 import types
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any
 
 import torch
@@ -71,12 +71,13 @@ class Run:
         self._ratios = [group["lr"] / self.optimizer.param_groups[0]["lr"] for group in self.optimizer.param_groups]
         self._set_rate()
         self.scheduler = scheduler(self.optimizer, METHOD["schedule_steps"]) if callable(scheduler) else None
-        self._ddp: DistributedDataParallel | None = _wrapped(model, process_group=self._group, **ddp_options)
-        if not any("ddp" in phase for phase in METHOD["phases"]):
-            self._ddp = None  # it has broadcast the initial model
+        is_new = "forward_sync_buffers" in inspect.signature(DistributedDataParallel).parameters  # PyTorch 2.13
+        ddp_options["forward_sync_buffers" if is_new else "broadcast_buffers"] = False  # each rank keeps its own
+        ddp = DistributedDataParallel(model, process_group=self._group, **ddp_options)  # broadcasts the initial model
+        self._ddp = ddp if any("ddp" in phase for phase in METHOD["phases"]) else None
         self._background = _Background(self._device)
         self._batches_done, self._is_together = 0, True
-        self._anchor = self._velocity = torch.zeros(0, device=self._device)  # of the outer optimizer
+        self._anchor = self._velocity = self._residual = torch.zeros(0, device=self._device)  # of the outer optimizer
         self._pending: list[tuple[int, int, Callable[[], Tensor]]] = []  # the step that it is due in, and its fragment
         self._begin_step()
 
@@ -106,17 +107,17 @@ class Run:
             nn.utils.clip_grad_norm_(self._parameters, METHOD["clip_norm"])
         self.optimizer.step()
         self.optimizer.zero_grad()
-        if self.scheduler:
-            self.scheduler.step()
         self._is_together = "ddp" in self._phase
-        if gossip := self._phase.get("gossip"):
-            self._end_gossip(gossip)
-        if rounds := self._phase.get("rounds"):
-            self._end_round(rounds)
+        gossip, age = self._phase.get("gossip", {}), self.steps_done - self._phase["begin"]
+        if gossip.get("order") == "adapt_then_combine":
+            _write(self._parameters, _mixed(self._group, gossip, age, _read(self._parameters)))
+        elif gossip.get("order") == "combine_then_adapt":
+            _write(self._parameters, _read(self._parameters) + self._pending.pop()[2]())
+        elif rounds := self._phase.get("rounds"):
+            self._end_round(rounds, self.steps_done, age)
         self.steps_done += 1
         if not self.done:
-            if not self.scheduler:
-                self._set_rate()
+            (self.scheduler.step if self.scheduler else self._set_rate)()
             self._begin_step()
 
     @torch.no_grad()
@@ -145,7 +146,7 @@ class Run:
             "gradients": [one.grad for one in self._parameters],
             "optimizer": self.optimizer.state_dict(),
             "scheduler": self.scheduler.state_dict() if self.scheduler else None,
-            "outer": (self._anchor, self._velocity),
+            "outer": (self._anchor, self._velocity, self._residual),
             "pending": [(due, fragment, result()) for due, fragment, result in self._pending],
         }
 
@@ -161,7 +162,7 @@ class Run:
         self.optimizer.load_state_dict(state["optimizer"])
         if self.scheduler:
             self.scheduler.load_state_dict(state["scheduler"])
-        self._anchor, self._velocity = map(copied, state["outer"])
+        self._anchor, self._velocity, self._residual = map(copied, state["outer"])
         self._pending = [(due, fragment, functools.partial(copied, one)) for due, fragment, one in state["pending"]]
 
     @property
@@ -189,10 +190,12 @@ class Run:
             before = [one for one in METHOD["phases"] if one["end"] == self.steps_done]
             if "ddp" in phase and before and "ddp" not in before[0]:  # with different states, the ranks would drift
                 self.optimizer.state.clear()
-            if "rounds" in phase:  # the anchor must be equal on all ranks
+            if rounds := phase.get("rounds", {}):  # the anchor must be equal on all ranks
                 self._anchor = _read(self._parameters) * phase["begins_with_average"]
-                if phase["rounds"]["momentum"] is not None and not len(self._velocity):
-                    self._velocity = torch.zeros_like(self._anchor)
+            self._velocity, self._residual = (  # a phase inherits the state that it also has, and releases the rest
+                torch.zeros(0) if rounds.get(key) is None else state if len(state) else torch.zeros_like(self._anchor)
+                for key, state in (("momentum", self._velocity), ("sparse", self._residual))
+            )
         if gossip := phase.get("gossip"):
             mix = functools.partial(_mixed, self._group, gossip, self.steps_done - phase["begin"])
             if gossip["order"] == "combine_then_compute":
@@ -201,16 +204,8 @@ class Run:
                 change = self._background.start(lambda x: mix(x) - x, _read(self._parameters))
                 self._pending.append((self.steps_done, 0, change))
 
-    def _end_gossip(self, gossip: dict[str, Any]) -> None:
-        if gossip["order"] == "adapt_then_combine":
-            age = self.steps_done - self._phase["begin"]
-            _write(self._parameters, _mixed(self._group, gossip, age, _read(self._parameters)))
-        elif gossip["order"] == "combine_then_adapt":
-            _write(self._parameters, _read(self._parameters) + self._pending.pop()[2]())
-
-    def _end_round(self, rounds: dict[str, Any]) -> None:
+    def _end_round(self, rounds: dict[str, Any], step: int, age: int) -> None:
         """Starts to average a fragment's pseudo-gradient if a round ends, and applies the averages that are due."""
-        step, age = self.steps_done, self.steps_done - self._phase["begin"]
         due = min(step + rounds["delay"], max(step, rounds["all_due_from"]))
         if ((age + 1) % rounds["period"] == 0 or step + 1 == self._phase["end"]) and due < METHOD["steps"]:
             fragment = age // rounds["period"] % rounds["fragments"]
@@ -218,6 +213,8 @@ class Run:
             mean = functools.partial(_mean, self._group)
             if rounds["int8_block"]:
                 mean = functools.partial(_int8_mean, self._group, _blocks(self._sizes, part, rounds["int8_block"]))
+            if rounds["sparse"]:
+                mean = functools.partial(_sparse_mean, self._group, self._sizes, rounds["sparse"], self._residual)
             delta = self._anchor[part] - _read(self._parameters)[part]
             result = self._background.start(mean, delta) if rounds["delay"] else functools.partial(mean, delta)
             self._pending.append((due, fragment, result))
@@ -244,8 +241,7 @@ class _Background:
     """Communicates while the rank computes. One stream or thread keeps the calls in the same order on all ranks."""
 
     def __init__(self, device: torch.device) -> None:
-        is_nccl = device.type == "cuda" and dist.get_backend() != "gloo"
-        self._stream = torch.cuda.Stream(device) if is_nccl else None
+        self._stream = torch.cuda.Stream(device) if device.type == "cuda" and dist.get_backend() != "gloo" else None
         self._thread = concurrent.futures.ThreadPoolExecutor(1)  # gloo's calls block their thread
 
     def start(self, work: Callable[[Tensor], Tensor], values: Tensor) -> Callable[[], Tensor]:
@@ -291,13 +287,6 @@ def _optimizer_of(parameters: Sequence[Tensor]) -> Optimizer:
     return getattr(torch.optim, name)([{"params": decayed}, {"params": spared, "weight_decay": 0}], lr=1, **options)
 
 
-def _wrapped(model: nn.Module, **options: Any) -> DistributedDataParallel:
-    """Each rank keeps its own buffers. PyTorch 2.13 has renamed that option."""
-    is_new = "forward_sync_buffers" in inspect.signature(DistributedDataParallel).parameters
-    options["forward_sync_buffers" if is_new else "broadcast_buffers"] = False
-    return DistributedDataParallel(model, **options)
-
-
 def _read(tensors: Sequence[Tensor]) -> Tensor:
     return torch.cat([one.detach().flatten() for one in tensors])
 
@@ -313,24 +302,60 @@ def _mean(group: Any, values: Tensor) -> Tensor:
     return values.div_(dist.get_world_size())
 
 
+def _exchanged(group: Any, x: Tensor, senders: Collection[int], receivers: Collection[int]) -> dict[int, Tensor]:
+    """Returns the x of each sender. All messages travel at once, unlike those of an all-gather."""
+    others = [*range(dist.get_rank() + 1, dist.get_world_size()), *range(dist.get_rank())]
+    own = x.cpu() if dist.get_backend() == "gloo" else x  # gloo can't send from a GPU
+    received = {sender: torch.empty_like(own) for sender in senders if sender in others}
+    # With gloo, the notice of a receive would queue behind our own message if the sends came first.
+    calls = [dist.P2POp(dist.irecv, one, sender, group) for sender, one in received.items()]
+    calls += [dist.P2POp(dist.isend, own, receiver, group) for receiver in others if receiver in receivers]
+    for work in dist.batch_isend_irecv(calls) if calls else ():
+        work.wait()
+    return {sender: received.get(sender, x).to(x.device) for sender in senders}
+
+
 def _mixed(group: Any, gossip: dict[str, Any], age: int, x: Tensor) -> Tensor:
     """Returns this rank's row of WX, after the gossip rounds of a step."""
-    rank, ranks = dist.get_rank(), dist.get_world_size()
-    device, x = x.device, x.cpu() if dist.get_backend() == "gloo" else x  # gloo can't send from a GPU
-    others = [(rank + distance) % ranks for distance in range(1, ranks)]
     for number in range(age * gossip["rounds"], (age + 1) * gossip["rounds"]):
-        w = gossip["weights"][number % len(gossip["weights"])]
-        received = {sender: torch.empty_like(x) for sender in w[rank] if sender != rank}
-        # With gloo, the notice of a receive would queue behind our own message if the sends came first.
-        calls = [dist.P2POp(dist.irecv, one, sender, group) for sender, one in received.items()]
-        calls += [dist.P2POp(dist.isend, x, receiver, group) for receiver in others if rank in w[receiver]]
-        for work in dist.batch_isend_irecv(calls) if calls else ():
-            work.wait()
-        mixed = torch.zeros_like(x)
+        w, rank = gossip["weights"][number % len(gossip["weights"])], dist.get_rank()
+        models, x = _exchanged(group, x, w[rank], [to for to, row in enumerate(w) if rank in row]), torch.zeros_like(x)
         for sender, weight in w[rank].items():
-            mixed.add_(received.get(sender, x), alpha=weight)
-        x = mixed
-    return x.to(device)
+            x.add_(models[sender], alpha=weight)
+    return x
+
+
+def _sparse_mean(group: Any, sizes: Sequence[int], sparse: dict[str, Any], residual: Tensor, delta: Tensor) -> Tensor:
+    """Sends the largest entries of each chunk of the error feedback, and averages each entry over its senders."""
+    chunk, width = min(sparse["chunk"], max(sizes)), (4 * sparse["chunk"] - 1).bit_length()
+    arange, ranks = functools.partial(torch.arange, device=delta.device), range(dist.get_world_size())
+    is_real = torch.cat([arange(size + -size % chunk) < size for size in sizes]).view(-1, chunk)  # a row for each chunk
+    counts = (sparse["fraction"] * is_real.sum(1, keepdim=True).double() + 0.5).long().clamp(min=1)
+    rows = delta.new_zeros(is_real.shape).masked_scatter_(is_real, residual.mul_(sparse["decay"]).add_(delta))
+    index, is_sent = rows.abs().topk(int(counts.max())).indices, arange(int(counts.max())) < counts
+    kept, row = rows.gather(1, index) * is_sent, is_sent.nonzero()[:, 0]
+    # Two bits choose one of the row's four means: by the sign, and by whether the magnitude is above average.
+    code = (kept < 0) + 2 * (kept.abs() > kept.abs().sum(1, keepdim=True) / kept.count_nonzero(1)[:, None])
+    members = (code == arange(4).view(4, 1, 1)) & (kept != 0)
+    means, words = (members * kept).sum(2) / members.sum(2).clamp(min=1), 4 * index + code
+    words = words.where(kept != 0, words[:, :1])[is_sent]  # a zero has no code, so its place repeats the first entry
+    message = torch.cat([means.flatten().view(torch.uint8), _regrouped(words, width, 8).byte()])
+    total, senders = torch.zeros_like(delta), torch.zeros_like(delta)
+    for sender, one in _exchanged(group, message, ranks, ranks).items():
+        words = _regrouped(one[means.nbytes :], 8, width)[: len(row)]
+        values = one[: means.nbytes].view(delta.dtype).view(4, -1)[words % 4, row]
+        part = rows.zero_().index_put_((row, words // 4), values)[is_real]
+        total, senders = total + part, senders + (part != 0)
+        if sender == dist.get_rank():
+            residual -= part
+    return total / senders.clamp(min=1)
+
+
+def _regrouped(words: Tensor, width: int, new_width: int) -> Tensor:
+    """Returns the same bits in words of another width."""
+    places = torch.arange(max(width, new_width), device=words.device)
+    bits = (words[:, None] >> places[:width] & 1).byte().flatten()
+    return (nn.functional.pad(bits, (0, -len(bits) % new_width)).view(-1, new_width) << places[:new_width]).sum(1)
 
 
 def _blocks(sizes: Sequence[int], part: slice, length: int) -> list[list[int]]:

@@ -249,7 +249,8 @@ class Verdicts(CompareTest):
     def test_the_built_in_methods_and_the_scenarios_own_are_the_default(self):
         done = self.run_ok("compare", self.scenario(BASE), "-o", self.folder / "out", *SMALL, "--json")
         rows = rows_of(valid(done, "compare"))
-        self.assertEqual(set(rows), {"ddp", "dsgd", "gossip", "local", "ddp-then-local", "diloco", "streaming-diloco"})
+        with_rounds = {"local", "ddp-then-local", "diloco", "streaming-diloco", "sparseloco"}
+        self.assertEqual(set(rows), {"ddp", "dsgd", "gossip", *with_rounds})
         tuned = rows["streaming-diloco"]["tuned"]
         keys = {"kind": "'streaming_diloco'", "delay": tuned["period"], **tuned}
         keys["compression"] = "'int8'" if keys.pop("bits") == 8 else "'none'"

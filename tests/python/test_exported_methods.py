@@ -23,6 +23,9 @@ DDP = {"kind": "allreduce"}
 LOCAL = {"kind": "local_sgd", "exact": True, "period": 4}
 DILOCO = {"kind": "diloco", "period": 4, "outer_momentum": 0.5}
 STREAMING = {"kind": "streaming_diloco", "period": 2, "delay": 2, "outer_momentum": 0.5}
+SPARSE = {"kind": "sparseloco", "period": 6, "outer_learning_rate": 0.7}
+SMALL_CHUNKS = {**SPARSE, "compression": {"fraction": 0.25, "chunk": 256}}
+COMPLETE = {"topology": {**RING, "family": "complete"}}
 ONE_PEER = {"topology": {**RING, "family": "one_peer_exponential"}}
 STOP = {"run.evaluate_every_steps": 5, "run.stop_when.steps": 15}
 
@@ -48,11 +51,14 @@ METHODS = {
             {"algorithm": DILOCO},
         ]
     },
+    "outer_state_that_ends": in_phases(DILOCO, LOCAL, DILOCO),
     "post_local": in_phases(DDP, LOCAL),
     "diloco": {"algorithm": DILOCO},
     "streaming": {"algorithm": STREAMING},
     "streaming_that_stops": {"algorithm": {**STREAMING, "delay": 5, "local_weight": 0.2}, **STOP},
     "phases": in_phases({"kind": "dsgd"}, LOCAL, {**DILOCO, "outer_nesterov": False}, STREAMING, DDP) | ONE_PEER,
+    "sparse": {"algorithm": SPARSE, **COMPLETE},
+    "sparse_with_zeros": in_phases(SMALL_CHUNKS, LOCAL, SMALL_CHUNKS) | COMPLETE,
     "local_int8": in_phases(DDP, {**LOCAL, "compression": "int8"}),
     "diloco_int8": {"algorithm": {**DILOCO, "compression": "int8"}},
     "streaming_int8": {"algorithm": {**STREAMING, "compression": {"kind": "int8", "block_size": 128}}},
@@ -76,7 +82,7 @@ def in_folder(tmp_path, monkeypatch):
 
 def simulated(name, scenario, keys, **code):
     """Runs the method, and exports it under this name."""
-    shards = [exported.shard(rank) for rank in range(exported.RANKS)]
+    shards = [exported.shard(rank, name) for rank in range(exported.RANKS)]
     task = {"model": exported.model_of(name), "loss": F.cross_entropy, "train": shards, "test": shards[0]}
     result = consim.run(scenario, set=keys, **task, **code, threads=1, progress=False)
     consim.export(result, pytorch=f"{name}.py")
@@ -117,7 +123,9 @@ def test_every_method_ends_with_the_model_of_the_simulation_under_torchrun_also_
 
 @launches
 @pytest.mark.parametrize("backend", ["gloo", "nccl"])
-@pytest.mark.parametrize("method", ["ddp", "gossip", "post_local", "diloco_int8", "streaming", "streaming_int8"])
+@pytest.mark.parametrize(
+    "method", ["ddp", "gossip", "post_local", "diloco_int8", "streaming", "streaming_int8", "sparse"]
+)
 def test_under_launch_a_method_takes_the_time_and_the_traffic_of_its_scenario(method, backend):
     network = {"bandwidth": "50 Mbit/s", "latency": "1 ms", "collective": backend}
     cluster = {"cluster": {"step_time": "50 ms", "network": network}}
@@ -149,6 +157,7 @@ def test_a_long_schedule_becomes_a_short_polyline_that_has_its_rates():
     t = numpy.arange(steps)
     exact = numpy.where(t < 1000, 0.5 * t / 1000, 0.25 * (1 + numpy.cos(numpy.pi * (t - 1000) / (steps - 1000))))
     assert len(knots) < 3000
+    # The polyline keeps within 1e-7 of the peak, and the rest is for rounding.
     numpy.testing.assert_allclose(numpy.interp(t, *zip(*knots, strict=True)), exact, rtol=0, atol=0.51e-7)
 
 
@@ -161,6 +170,8 @@ def test_a_long_schedule_becomes_a_short_polyline_that_has_its_rates():
         ({"algorithm": {**DILOCO, "compression": "sign"}}, "algorithm.compression"),
         ({"algorithm": {**DDP, "compression": "int8"}}, "algorithm.compression"),
         ({"algorithm": {**DILOCO, "optimizer_state": "fresh"}}, "algorithm.optimizer_state"),
+        ({"algorithm": {**SPARSE, "compression": "sign"}, **COMPLETE}, "algorithm.compression"),
+        ({"algorithm": {**SPARSE, "average_over": "nodes"}, **COMPLETE}, "algorithm.average_over"),
         ({"algorithm": {**LOCAL, "quorum": 0.5}}, "algorithm.quorum"),
         ({"algorithm": {"kind": "dsgd", "control": {"kind": "target", "distance": 1}}}, "algorithm.control"),
         ({"topology": {**RING, "family": "random_matching", "nodes": 4}}, "topology: a graph that is resampled"),

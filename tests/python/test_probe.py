@@ -49,6 +49,7 @@ def number(text):
 def test_it_recovers_uniform_links_and_what_happens_to_idle_connections(backend, cools):
     found = probed({"latency": "40 ms", "bandwidth": "30 Mbit/s", "tcp": {"slow_start_after_idle": cools}}, backend)
     assert (found["collective"], found["tcp"].get("slow_start_after_idle", True)) == (backend, cools)
+    # A ping adds its 4 bytes' packet, and a throughput the error of subtracting its start from a transfer of a second.
     assert number(found["latency"]) == pytest.approx(40, rel=0.01)
     assert number(found["bandwidth"]) == pytest.approx(30 * PAYLOAD, rel=0.05)
 
@@ -58,7 +59,8 @@ def test_it_recovers_two_regions_and_a_slow_upload():
     fabric = {"kind": "regions", "latency": [[1, 20], [20, 1]], "latency_unit": "ms"}
     found = probed({"bandwidth": "40 Mbit/s", "fabric": fabric, "upload": ["40 Mbit/s"] * 3 + ["10 Mbit/s"]})
     assert found["fabric"]["latency"][0] == pytest.approx([0, 1, 20, 20], abs=0.1)
-    assert list(map(number, found["upload"])) == pytest.approx([40 * PAYLOAD] * 3 + [10 * PAYLOAD], rel=0.2)
+    # Three transfers share an upload, and don't end together.
+    assert list(map(number, found["upload"])) == pytest.approx([40 * PAYLOAD] * 3 + [10 * PAYLOAD], rel=0.1)
 
 
 def test_a_pair_that_was_not_measured_is_like_the_peer_at_its_distance():

@@ -19,9 +19,10 @@ def model_of(name, device="cpu"):
     return nn.Sequential(nn.Linear(10, width, bias="norm" not in name), norm, nn.Tanh(), nn.Linear(width, 3)).to(device)
 
 
-def shard(rank):
+def shard(rank, name):
     """A shard is one batch, so its order is all that consim's batches can differ in."""
     x = torch.randn(SAMPLES, 10, generator=torch.Generator().manual_seed(rank)) + rank / 2
+    x[:, 2:] *= "zeros" not in name  # fewer weights then change than a sparse message has entries
     return x, x[:, :3].argmax(1)
 
 
@@ -36,14 +37,14 @@ def scheduler_of(optimizer, steps):
 def new_run(name, device):
     model = model_of(name, device)
     own = {"optimizer": optimizer_of(model, 1.0)} if "own" in name else {}
-    own["statistics_from"] = [[torch.cat([shard(rank)[0] for rank in range(RANKS)])]]
+    own["statistics_from"] = [[torch.cat([shard(rank, name)[0] for rank in range(RANKS)])]]
     return importlib.import_module(name).Run(model, **own, scheduler=scheduler_of if "scheduler" in name else None)
 
 
 def trained(name, pauses=(), device="cpu"):
     """Continues with new objects before each of the batches in `pauses`."""
     run, batches = new_run(name, device), 0
-    x, y = (one.to(device).split(run.batch_size) for one in shard(dist.get_rank()))
+    x, y = (one.to(device).split(run.batch_size) for one in shard(dist.get_rank(), name))
     dist.barrier()
     start = time.time()
     while not run.done:
