@@ -22,7 +22,7 @@ consim_add_module(learning
     schedules/learning_rate.cpp schedules/measurement.cpp schedules/stop_when.cpp
     optimizers/optimizer.cpp
     tasks/batched_tasks.cpp tasks/metric_tasks.cpp tasks/moments.cpp tasks/optimizer_step.cpp tasks/radial_mean.cpp
-    tasks/row_memory.cpp tasks/sender_mean.cpp tasks/task_executor.cpp tasks/tensor_work.cpp tasks/training_tasks.cpp
+    tasks/row_memory.cpp tasks/task_executor.cpp tasks/tensor_work.cpp tasks/training_tasks.cpp
     tasks/node_scope.cpp tasks/round_updates.cpp tasks/versions.cpp
     adversary.cpp backlog.cpp client_models.cpp evaluation.cpp lock_step.cpp measures.cpp node_averages.cpp
     node_calls.cpp node_hooks.cpp node_variables.cpp sent_buffers.cpp swarm.cpp
@@ -36,7 +36,7 @@ consim_inline_more(consim_learning)
 # -fno-math-errno: loops with a square root can be vectorized.
 add_library(consim_learning_loops OBJECT
   operations/aggregation.cpp operations/column_kernels.cpp operations/cosine_blocks.cpp operations/gram.cpp
-  operations/low_rank.cpp operations/quantization.cpp
+  operations/low_rank.cpp operations/quantization.cpp tasks/sender_mean.cpp
   ${optimizers_sources})
 consim_compile_settings(consim_learning_loops)
 consim_inline_more(consim_learning_loops)

@@ -15,17 +15,26 @@ void mean_over_senders(const ParameterBlock& block, const std::optional<CosineTo
   const auto size = static_cast<std::size_t>(block.size);
   std::optional<CosineBlocks> blocks;
   if (basis && size > 0) blocks.emplace(block.shape, basis->side);
-  std::vector<double> sums(size), senders(size), values(size);
+  std::vector<double> sums(size), coefficients;
+  std::vector<int> senders(size);
+  const auto add = [&](const auto& values) {
+    for (std::size_t k = 0; k < size; ++k) {
+      sums[k] += static_cast<double>(values[k]);
+      senders[k] += values[k] != 0;
+    }
+  };
   for (const ConstRow& message : messages) {
     if (message.data() == nullptr) continue;
-    std::copy_n(message.as<T>().begin() + block.offset, size, values.begin());
-    if (basis && blocks) blocks->to_largest_coefficients(basis->kept, values);
-    for (std::size_t k = 0; k < size; ++k) {
-      sums[k] += values[k];
-      senders[k] += values[k] != 0 ? 1 : 0;
+    const auto values = message.as<T>().subspan(static_cast<std::size_t>(block.offset), size);
+    if (basis && blocks) {
+      coefficients.assign_range(values);
+      blocks->to_largest_coefficients(basis->kept, coefficients);
+      add(coefficients);
+    } else {
+      add(values);
     }
   }
-  for (std::size_t k = 0; k < size; ++k) sums[k] /= std::max(senders[k], 1.0);
+  for (std::size_t k = 0; k < size; ++k) sums[k] /= std::max(senders[k], 1);
   if (blocks) blocks->from_coefficients(sums);
   std::ranges::transform(sums, out.begin() + block.offset,
                          [](double mean) { return static_cast<T>(mean); });
