@@ -359,13 +359,13 @@ std::unique_ptr<sim::Algorithm> make_algorithm(const Assembly& parts, sim::Varia
 }
 
 sim::MessageSizes message_sizes(const Assembly& parts, const sim::Variables& variables) {
-  sim::ParameterLayout layout;
-  if (parts.machine.learner) {
-    layout = parts.machine.learner->layout();
-  } else {
-    layout.dimension = std::max<std::int64_t>(1, parts.machine.cluster.message_size.count / 4);
-    layout.blocks = {{"all", {layout.dimension}, 0, layout.dimension}};
-  }
+  sim::ParameterLayout flat;
+  if (parts.machine.learner) flat.scalar = parts.machine.learner->layout().scalar;
+  flat.dimension = std::max<std::int64_t>(
+      1, parts.machine.cluster.message_size.count / std::int64_t(sim::size_of(flat.scalar)));
+  flat.blocks = {{"all", {flat.dimension}, 0, flat.dimension}};
+  const sim::ParameterLayout& layout =
+      parts.machine.learner ? parts.machine.learner->layout() : flat;
   const double scale = static_cast<double>(parts.machine.cluster.message_size.count) /
                        static_cast<double>(layout.dimension) /
                        static_cast<double>(sim::size_of(layout.scalar));
@@ -388,10 +388,15 @@ sim::MessageSizes message_sizes(const Assembly& parts, const sim::Variables& var
       sizes.compressed.push_back({variable, {count * std::int64_t(sim::size_of(layout.scalar))}});
     const sim::Compression* by = variables.compression(variable);
     if (by == nullptr) continue;
-    const base::Bytes bytes =
-        sim::bytes_on_wire(*by, sizes.markers.has(variable) ? shared : layout);
+    // A small model that stands for a large one would exaggerate the cost of each block's scales.
+    const bool is_flat =
+        scale != 1 && own.parameters.empty() &&
+        (std::holds_alternative<sim::Int8>(*by) || std::holds_alternative<sim::ChunkedTopK>(*by));
+    const base::Bytes bytes = sim::bytes_on_wire(*by, is_flat                       ? flat
+                                                      : sizes.markers.has(variable) ? shared
+                                                                                    : layout);
     sizes.compressed.push_back(
-        {variable, {std::llround(static_cast<double>(bytes.count) * scale)}});
+        {variable, {std::llround(static_cast<double>(bytes.count) * (is_flat ? 1 : scale))}});
   }
   const auto send_all_but = [&](sim::Variable variable, std::int64_t width, const auto& kept) {
     const double bytes = static_cast<double>(width - sim::width_of(kept)) *

@@ -59,26 +59,6 @@ void check_client_variables(const Scenario& scenario, const Assembly& parts, std
   }
 }
 
-// Throws InputError if variables that differ between clients would stay on the node.
-void require_no_inherited_variables(const std::string& table, const AlgorithmConfig& algorithm) {
-  sim::Variables all;
-  const auto rule = make_rule(algorithm, all);
-  sim::VariableSet left =
-      rule->variables().without(all.of_clients() | all.of_nodes() | rule->common_variables());
-  for (const sim::Exchange& one : all_exchanges(*rule))
-    if (one.exact) left = left.without(one.variables);
-  std::vector<std::string> names;
-  left.for_each([&](sim::Variable one) { names.push_back(all.name(one)); });
-  if (names.empty()) return;
-  throw base::InputError(
-      {.key = table,
-       .what = fmt::format("a sampled client would inherit the variables {} from another client",
-                           base::joined(names, ", ")),
-       .allowed = sim::is_users_own(algorithm.rule)
-                      ? "declare each as a \"client\" or a \"node\" variable"
-                      : "if that is intended, set cluster.client_state.owner = \"node\""});
-}
-
 void check_averaging(const std::string& table, const AlgorithmConfig& algorithm) {
   const sim::Averaging& how = algorithm.round.averaging;
   const auto* given = std::get_if<sim::GivenRule::Config>(&algorithm.rule);
@@ -280,6 +260,25 @@ std::int64_t client_state_bytes(const Scenario& scenario, const Assembly& parts)
     turns += ((parts.end_of(i) - parts.phases[i].start) / period + 1) * learner.nodes();
   }
   return bytes * std::min<std::int64_t>(turns, clients(scenario));
+}
+
+void require_no_inherited_variables(const std::string& table, const AlgorithmConfig& algorithm) {
+  sim::Variables all;
+  const auto rule = make_rule(algorithm, all);
+  sim::VariableSet left =
+      rule->variables().without(all.of_clients() | all.of_nodes() | rule->common_variables());
+  for (const sim::Exchange& one : all_exchanges(*rule))
+    if (one.exact) left = left.without(one.variables);
+  std::vector<std::string> names;
+  left.for_each([&](sim::Variable one) { names.push_back(all.name(one)); });
+  if (names.empty()) return;
+  throw base::InputError(
+      {.key = table,
+       .what = fmt::format("a sampled client would inherit the variables {} from another client",
+                           base::joined(names, ", ")),
+       .allowed = sim::is_users_own(algorithm.rule)
+                      ? "declare each as a \"client\" or a \"node\" variable"
+                      : "if that is intended, set cluster.client_state.owner = \"node\""});
 }
 
 void check_federated(const Scenario& scenario, const Assembly& parts) {

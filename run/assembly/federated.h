@@ -34,6 +34,10 @@ sim::ClientStates::Config client_states(const Assembly& parts);
 /// Returns the bytes that the clients' state takes once all of them have taken part.
 std::int64_t client_state_bytes(const scenarios::Scenario& scenario, const Assembly& parts);
 
+/// Throws InputError if variables that differ between sampled clients would stay on the node.
+void require_no_inherited_variables(const std::string& table,
+                                    const scenarios::AlgorithmConfig& algorithm);
+
 /// Throws InputError if the run can't honor one of the options.
 void check_federated(const scenarios::Scenario& scenario, const Assembly& parts);
 

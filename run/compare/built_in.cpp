@@ -9,6 +9,7 @@
 
 #include "base/errors.h"
 #include "run/answers/answer_files.h"
+#include "run/assembly/federated.h"
 #include "run/assembly/phases.h"
 #include "scenarios/loading/load.h"
 
@@ -21,6 +22,7 @@ using Values = std::vector<double>;
 
 constexpr double kNegligible = 0.05;  // of the compute time
 constexpr int kFragments = 4;         // of Streaming DiLoCo
+constexpr int kMostSparseNodes = 64;  // since each node reads the messages of all others
 constexpr int kFewestRounds = 10;     // at the start of tuning, and of DDP with accumulation
 
 Scenario with_algorithm(Scenario scenario, const AlgorithmConfig& algorithm) {
@@ -132,16 +134,6 @@ Scenario on_graph(Scenario scenario, const char* family) {
   return scenario;
 }
 
-// Each node sends to all others. Returns the fractions with which that is less than the two models
-// of an all-reduce.
-Values sparse_fractions(const Scenario& base) {
-  constexpr double kEntrySize = (12 + 2) / 32.0;  // an index and a code, against a float32
-  Values fractions = {0.02, 0.08, 0.32};
-  std::erase_if(fractions,
-                [&](double one) { return (nodes(base.topology) - 1) * one * kEntrySize > 2; });
-  return fractions;
-}
-
 // Returns DiLoCo and its relatives.
 std::vector<Method> with_outer_steps(const Scenario& base, const Grid& periods, double steps,
                                      const Overheads& overheads) {
@@ -167,15 +159,13 @@ std::vector<Method> with_outer_steps(const Scenario& base, const Grid& periods, 
                                        .compression = sim::ChunkedTopK{at[2]}};
     return on_graph(with_algorithm(base, {rule}), "complete");
   };
-  std::vector<Method> all = {
-      tuned_over("diloco", "DiLoCo", {periods, rates, momenta, bits}, diloco),
-      tuned_over("streaming-diloco", "Streaming DiLoCo", {streamed, rates, momenta, bits},
-                 streaming)};
   // An entry that few nodes send has their whole error feedback, so the outer rates are lower.
   const Grid lower = grid("outer_learning_rate", {0.1, 0.2, 0.4, 0.7, 1}, 0.4, false);
-  if (const Grid kept = grid("fraction", sparse_fractions(base), 0.08); !kept.values.empty())
-    all.push_back(tuned_over("sparseloco", "SparseLoCo", {periods, lower, kept}, sparse));
-  return all;
+  const Grid fractions = grid("fraction", {0.02, 0.08, 0.32}, 0.08);
+  return {tuned_over("diloco", "DiLoCo", {periods, rates, momenta, bits}, diloco),
+          tuned_over("streaming-diloco", "Streaming DiLoCo", {streamed, rates, momenta, bits},
+                     streaming),
+          tuned_over("sparseloco", "SparseLoCo", {periods, lower, fractions}, sparse)};
 }
 
 std::vector<Method> default_methods(const Scenario& base, const GivenLength& given,
@@ -202,6 +192,18 @@ std::vector<Method> default_methods(const Scenario& base, const GivenLength& giv
   if (!base.phase.empty() || std::ranges::contains(all, own, &Method::name)) own = "scenario";
   all.push_back({own, own, {{own, base}}});
   return all;
+}
+
+// Throws InputError for what a built-in method's timing-only runs wouldn't reveal.
+void check_trainable(const Scenario& scenario) {
+  check_gossip(read_keys(all_keys(scenario)));
+  if (separates_clients(scenario)) require_no_inherited_variables("algorithm", scenario.algorithm);
+  if (std::holds_alternative<sim::SparseLoCo::Config>(scenario.algorithm.rule) &&
+      nodes(scenario.topology) > kMostSparseNodes)
+    throw base::InputError(
+        base::Problem{.key = "topology.nodes",
+                      .what = fmt::format("above {}, it is slow to simulate, so it must be an arm",
+                                          kMostSparseNodes)});
 }
 
 void note_other_problem(const Method& method, const Method& baseline,
@@ -242,7 +244,7 @@ ComparisonDesign with_all_methods(ComparisonDesign design, const GivenLength& gi
   for (Method& method : defaults) try {
       if (std::ranges::contains(methods, method.name, &Method::name)) continue;
       check_method(method.name, method.scenario(), design.base);
-      check_gossip(read_keys(all_keys(method.scenario())));
+      if (method.is_built_in) check_trainable(method.scenario());
       examine(method);
       methods.push_back(std::move(method));
     } catch (const base::InputError& error) {

@@ -8,6 +8,7 @@
 #include "base/c_locale.h"
 #include "base/joined.h"
 #include "run/answers/answer_files.h"
+#include "run/assembly/attack.h"
 #include "scenarios/schema/scenario_schema.h"
 
 namespace consim::run {
@@ -50,7 +51,8 @@ std::size_t stride_of(const Method& method, std::size_t hyperparameter) {
 }  // namespace
 
 Coupling coupling_of(const Scenario& scenario) {
-  bool depends_on_time = changes_key(scenario.cluster, Affects::kTrainingAndTime);
+  bool depends_on_time = changes_key(scenario.cluster, Affects::kTrainingAndTime) ||
+                         (is_omniscient(scenario) && !attacks_in_lock_step(scenario));
   for (std::size_t i = 0; i < phases_run(scenario); ++i) {
     const AlgorithmConfig& algorithm = algorithm_of(scenario, i);
     sim::Variables variables;

@@ -255,12 +255,14 @@ class MethodSearch {
     };
     if (!advance(tuner.within(std::min(limit, tuner.seconds(start)), start.length), INFINITY))
       return way;
-    // Time that no length can use is better spent on communication.
-    const double spare = std::min(earliest_share_ * limit, answer_.reference.cost.seconds);
-    if (const Setting slower = tuner.slowed(way.back(), spare);
-        !passes(way.back()) && slower != way.back())
-      way.push_back(
-          tuner.tuned(slower, tuner.within(tuner.seconds(slower), slower.length), bar_.target));
+    if (!passes(way.back())) {  // time that no length can use is better spent on communication
+      Setting slower = tuner.slowed(
+          way.back(), std::min(earliest_share_ * limit, answer_.reference.cost.seconds));
+      if (slower != way.back())
+        slower =
+            tuner.tuned(slower, tuner.within(tuner.seconds(slower), slower.length), bar_.target);
+      if (tuner.score(slower) > tuner.score(way.back())) way.push_back(slower);
+    }
     const std::int64_t longest = design_.lengths(trials_.length()).back();
     for (double seconds = std::isinf(limit)
                               ? std::max(answer_.reference.cost.seconds, tuner.seconds(start))

@@ -19,7 +19,8 @@ namespace {
 using scenarios::AlgorithmConfig;
 using scenarios::Scenario;
 
-constexpr double kRateTolerance = 1e-7;  // of the largest rate, which is float32's rounding
+constexpr double kRateTolerance = 1e-7;          // of the largest rate, which is float32's rounding
+constexpr std::int64_t kLargestChunk = 1 << 16;  // the file pads each tensor to whole chunks
 
 /// The rounds of local SGD and of DiLoCo's family, in the terms of Streaming DiLoCo.
 struct OuterSteps {
@@ -57,7 +58,9 @@ AlgorithmConfig covered_part(const AlgorithmConfig& given) {
   if (auto* rule = std::get_if<sim::SparseLoCo::Config>(&covered.rule)) {
     if (!std::holds_alternative<sim::ChunkedTopK>(rule->compression))
       rule->compression = sim::ChunkedTopK{};
-    std::get<sim::ChunkedTopK>(rule->compression).two_bits = true;
+    auto& top = std::get<sim::ChunkedTopK>(rule->compression);
+    if (top.chunk > kLargestChunk) top.chunk = sim::ChunkedTopK{}.chunk;
+    top.two_bits = true;
     rule->average_over = sim::AverageOver::kSenders;
   }
   return covered;

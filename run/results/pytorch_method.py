@@ -75,8 +75,7 @@ class Run:
         ddp_options["forward_sync_buffers" if is_new else "broadcast_buffers"] = False  # each rank keeps its own
         ddp = DistributedDataParallel(model, process_group=self._group, **ddp_options)  # broadcasts the initial model
         self._ddp = ddp if any("ddp" in phase for phase in METHOD["phases"]) else None
-        self._background = _Background(self._device)
-        self._batches_done, self._is_together = 0, True
+        self._background, self._batches_done, self._is_together = _Background(self._device), 0, True
         self._anchor = self._velocity = self._residual = torch.zeros(0, device=self._device)  # of the outer optimizer
         self._pending: list[tuple[int, int, Callable[[], Tensor]]] = []  # the step that it is due in, and its fragment
         self._begin_step()
@@ -327,12 +326,13 @@ def _mixed(group: Any, gossip: dict[str, Any], age: int, x: Tensor) -> Tensor:
 
 def _sparse_mean(group: Any, sizes: Sequence[int], sparse: dict[str, Any], residual: Tensor, delta: Tensor) -> Tensor:
     """Sends the largest entries of each chunk of the error feedback, and averages each entry over its senders."""
-    chunk, width = min(sparse["chunk"], max(sizes)), (4 * sparse["chunk"] - 1).bit_length()
-    arange, ranks = functools.partial(torch.arange, device=delta.device), range(dist.get_world_size())
+    chunk, width, ranks = sparse["chunk"], (4 * sparse["chunk"] - 1).bit_length(), range(dist.get_world_size())
+    arange = functools.partial(torch.arange, device=delta.device)
     is_real = torch.cat([arange(size + -size % chunk) < size for size in sizes]).view(-1, chunk)  # a row for each chunk
     counts = (sparse["fraction"] * is_real.sum(1, keepdim=True).double() + 0.5).long().clamp(min=1)
     rows = delta.new_zeros(is_real.shape).masked_scatter_(is_real, residual.mul_(sparse["decay"]).add_(delta))
-    index, is_sent = rows.abs().topk(int(counts.max())).indices, arange(int(counts.max())) < counts
+    is_sent = arange(int(counts.max())) < counts
+    index = rows.abs().argsort(dim=1, descending=True, stable=True)[:, : is_sent.shape[1]].clone()
     kept, row = rows.gather(1, index) * is_sent, is_sent.nonzero()[:, 0]
     # Two bits choose one of the row's four means: by the sign, and by whether the magnitude is above average.
     code = (kept < 0) + 2 * (kept.abs() > kept.abs().sum(1, keepdim=True) / kept.count_nonzero(1)[:, None])
@@ -340,22 +340,22 @@ def _sparse_mean(group: Any, sizes: Sequence[int], sparse: dict[str, Any], resid
     means, words = (members * kept).sum(2) / members.sum(2).clamp(min=1), 4 * index + code
     words = words.where(kept != 0, words[:, :1])[is_sent]  # a zero has no code, so its place repeats the first entry
     message = torch.cat([means.flatten().view(torch.uint8), _regrouped(words, width, 8).byte()])
-    total, senders = torch.zeros_like(delta), torch.zeros_like(delta)
+    total, senders = torch.zeros_like(rows), torch.zeros_like(rows)
     for sender, one in _exchanged(group, message, ranks, ranks).items():
         words = _regrouped(one[means.nbytes :], 8, width)[: len(row)]
-        values = one[: means.nbytes].view(delta.dtype).view(4, -1)[words % 4, row]
-        part = rows.zero_().index_put_((row, words // 4), values)[is_real]
-        total, senders = total + part, senders + (part != 0)
+        rows.zero_()[row, words // 4] = one[: means.nbytes].view(delta.dtype).view(4, -1)[words % 4, row]
+        total, senders = total.add_(rows), senders.add_(rows != 0)
         if sender == dist.get_rank():
-            residual -= part
-    return total / senders.clamp(min=1)
+            residual -= rows[is_real]
+    return total.div_(senders.clamp_(min=1))[is_real]
 
 
 def _regrouped(words: Tensor, width: int, new_width: int) -> Tensor:
     """Returns the same bits in words of another width."""
-    places = torch.arange(max(width, new_width), device=words.device)
-    bits = (words[:, None] >> places[:width] & 1).byte().flatten()
-    return (nn.functional.pad(bits, (0, -len(bits) % new_width)).view(-1, new_width) << places[:new_width]).sum(1)
+    places, parts = torch.arange(max(width, new_width), device=words.device), words.split(new_width << 18)
+    bits = ((part[:, None] >> places[:width] & 1).flatten() for part in parts)  # in parts, which saves memory
+    padded = (nn.functional.pad(one, (0, -len(one) % new_width)).view(-1, new_width) for one in bits)
+    return torch.cat([(one << places[:new_width]).sum(1) for one in padded])
 
 
 def _blocks(sizes: Sequence[int], part: slice, length: int) -> list[list[int]]:

@@ -258,6 +258,17 @@ class Verdicts(CompareTest):
         table = "{" + ",".join(f"{key}={value}" for key, value in keys.items()) + "}"
         self.assert_rows_are_runs({"methods": rows.values()}, {"streaming-diloco": table})
 
+    def test_a_built_in_method_that_sampled_clients_rule_out_gets_a_note(self):
+        words = ("--set=cluster.clients=32", "--set=algorithm={kind='fedavg',period=2}", "--lengths=1", "--rates=0.2")
+        done = self.run_ok("compare", self.scenario(BASE), "-o", self.folder / "out", "--seeds=2", *words, "--json")
+        self.assertRegex(" ".join(valid(done, "compare")["caveats"]), "sparseloco wasn't tried .* sampled client")
+
+    def test_a_small_model_sends_the_sparse_messages_of_the_large_one_that_it_stands_for(self):
+        sparse = "{kind='sparseloco',period=2}"
+        complete = "topology.family='complete'"
+        answer = self.compare({"sparse": sparse}, *SMALL, "--complete", "--set", complete)
+        self.assert_rows_are_runs(answer, {"sparse": sparse}, "--set", complete)
+
     def test_an_arm_tunes_its_own_candidates(self):
         """With SGD on this objective, the period changes only the time."""
         local = METHODS["local"] + "\ntune.algorithm.period = [1, 2, 4, 8]\naxes.optimizer.weight_decay = [1e-9]"

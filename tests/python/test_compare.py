@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import runpy
 import shlex
 import subprocess
@@ -201,7 +202,8 @@ class Comparisons(InFolder):
         done = subprocess.run([os.environ["CONSIM_PROGRAM"], *words], capture_output=True, text=True, check=True)
         with pool() as executor:
             answer = consim.compare(QUADRATIC, **SMALL, output_dir="python", executor=executor, threads=1)
-        self.assertTrue(done.stdout.startswith(repr(answer)))
+        self.assertEqual(re.sub(r"Wrote .*\n", "", done.stdout).rstrip(), repr(answer).rstrip())
+        self.assertIn("consim export doesn't cover this run of", done.stdout.splitlines()[-1])
         self.assertEqual(
             *(json.loads((self.folder / name / "comparison.json").read_text()) for name in ("command", "python"))
         )

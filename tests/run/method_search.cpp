@@ -244,6 +244,18 @@ BOOST_AUTO_TEST_CASE(candidates_without_an_order_are_all_tried_and_a_budget_buys
   BOOST_TEST((best.cost.seconds <= 900 && best.cost.seconds >= 0.99 * 900));
 }
 
+// The longest runs with the periods 2, 4 and 8 take 3200, 1920 and 1280 s.
+BOOST_AUTO_TEST_CASE(time_that_no_length_can_use_goes_to_shorter_periods) {
+  Table table(0, 1, 0);
+  const Bar bar;
+  Tuner tuner(table.design, table, bar);
+  const Method& rival = table.design.methods[1];
+  const Setting start{&rival, rival.first_variant(), kLength, 0.1};
+  for (const auto& [seconds, period] : {std::pair(1000, 2uz), {1900, 2}, {2000, 1}, {9000, 0}})
+    BOOST_TEST(tuner.slowed(start, seconds).index == rival.with(start.index, 0, period));
+  BOOST_TEST(table.trained.empty());
+}
+
 BOOST_AUTO_TEST_CASE(progress_only_rises_and_names_the_best_so_far) {
   Table table(1, 2, 0.3);
   std::vector<double> fractions;
