@@ -149,4 +149,25 @@ TASKS = {
         1000,
         ("fast", "far"),
     ),
+    "perceptron": Task(
+        {
+            "topology": {"family": "ring", "nodes": 8},
+            "algorithm": {"kind": "allreduce"},
+            "workload": {
+                "dataset": "synthetic_images",
+                "height": 6,
+                "width": 6,
+                "test_samples": 2000,
+                "model": {"name": "mlp", "hidden": [24]},
+                "batch_size": 16,
+                "partition": {"kind": "dirichlet", "alpha": 1.0},
+            },
+            "optimizer": {"kind": "adamw", "learning_rate": {"peak": 0.02, "schedule": "cosine"}},
+            "run": {"steps": 80},
+        },
+        dict,
+        "test_accuracy",
+        1000,
+        ("slow", "far"),
+    ),
 }

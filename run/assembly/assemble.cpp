@@ -360,9 +360,7 @@ std::unique_ptr<sim::Algorithm> make_algorithm(const Assembly& parts, sim::Varia
 
 sim::MessageSizes message_sizes(const Assembly& parts, const sim::Variables& variables) {
   sim::ParameterLayout flat;
-  if (parts.machine.learner) flat.scalar = parts.machine.learner->layout().scalar;
-  flat.dimension = std::max<std::int64_t>(
-      1, parts.machine.cluster.message_size.count / std::int64_t(sim::size_of(flat.scalar)));
+  flat.dimension = std::max<std::int64_t>(1, parts.machine.cluster.message_size.count / 4);
   flat.blocks = {{"all", {flat.dimension}, 0, flat.dimension}};
   const sim::ParameterLayout& layout =
       parts.machine.learner ? parts.machine.learner->layout() : flat;

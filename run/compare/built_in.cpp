@@ -21,7 +21,6 @@ using scenarios::Scenario;
 using Values = std::vector<double>;
 
 constexpr double kNegligible = 0.05;  // of the compute time
-constexpr int kFragments = 4;         // of Streaming DiLoCo
 constexpr int kMostSparseNodes = 64;  // since each node reads the messages of all others
 constexpr int kFewestRounds = 10;     // at the start of tuning, and of DDP with accumulation
 
@@ -140,18 +139,20 @@ std::vector<Method> with_outer_steps(const Scenario& base, const Grid& periods, 
   const Grid bits = bits_for(overheads);
   const Grid rates = grid("outer_learning_rate", {0.4, 0.7, 1, 1.5}, 1, false);
   const Grid momenta = grid("outer_momentum", {0, 0.3, 0.5, 0.7, 0.9}, 0.5, false);
-  // A period that hides a fragment's average is the fastest, but a longer one may learn better.
-  const double fragment = overheads.latency + overheads.transfer / kFragments;
-  const Grid streamed =
-      grid("period", doublings(1, 2 * kNegligible * fragment, steps / (2 * kFragments)),
-           steps / (kFewestRounds * kFragments));
+  // Each fragment pays the whole latency, and no period is faster than one that hides its average.
+  const double parts = overheads.latency > overheads.transfer ? 2 : 4;
+  const Grid fragments = grid("fragments", {parts}, parts);
+  const double fragment = overheads.latency + overheads.transfer / parts;
+  const Grid streamed = grid("period", doublings(1, kNegligible * fragment, steps / (2 * parts)),
+                             steps / (kFewestRounds * parts));
   const auto diloco = [&](const Values& at) {
     return with_bits(base, sim::DiLoCo::Config{static_cast<int>(at[0]), at[1], at[2]}, at[3]);
   };
   const auto streaming = [&](const Values& at) {
     const auto period = static_cast<int>(at[0]);
-    return with_bits(base, sim::StreamingDiLoCo::Config{period, at[1], at[2], kFragments, period},
-                     at[3]);
+    return with_bits(
+        base, sim::StreamingDiLoCo::Config{period, at[1], at[2], static_cast<int>(at[4]), period},
+        at[3]);
   };
   const auto sparse = [&](const Values& at) {
     const sim::SparseLoCo::Config rule{.period = static_cast<int>(at[0]),
@@ -163,8 +164,8 @@ std::vector<Method> with_outer_steps(const Scenario& base, const Grid& periods, 
   const Grid lower = grid("outer_learning_rate", {0.1, 0.2, 0.4, 0.7, 1}, 0.4, false);
   const Grid fractions = grid("fraction", {0.02, 0.08, 0.32}, 0.08);
   return {tuned_over("diloco", "DiLoCo", {periods, rates, momenta, bits}, diloco),
-          tuned_over("streaming-diloco", "Streaming DiLoCo", {streamed, rates, momenta, bits},
-                     streaming),
+          tuned_over("streaming-diloco", "Streaming DiLoCo",
+                     {streamed, rates, momenta, bits, fragments}, streaming),
           tuned_over("sparseloco", "SparseLoCo", {periods, lower, fractions}, sparse)};
 }
 

@@ -5,7 +5,7 @@
 //   local               local SGD: the period, and 8 or 32 bits
 //   ddp-then-local      the same after DDP in the first phase
 //   diloco              the period, the outer rate and momentum, and 8 or 32 bits
-//   streaming-diloco    the same, with four fragments that each overlap with a whole period
+//   streaming-diloco    the same, with 2 or 4 fragments that each overlap with a whole period
 //   sparseloco          the period, the outer rate, and the fraction of the entries that is sent
 //
 // The scenario's own algorithm takes part as it is. Periods and accumulation double until

@@ -259,7 +259,8 @@ class Verdicts(CompareTest):
         self.assert_rows_are_runs({"methods": rows.values()}, {"streaming-diloco": table})
 
     def test_a_built_in_method_that_sampled_clients_rule_out_gets_a_note(self):
-        words = ("--set=cluster.clients=32", "--set=algorithm={kind='fedavg',period=2}", "--lengths=1", "--rates=0.2")
+        words = ("--set=cluster.clients=32", "--set=algorithm={kind='fedavg',period=2}", "--set=run.steps=8")
+        words += ("--lengths=1", "--rates=0.2", "--tolerance=30%")
         done = self.run_ok("compare", self.scenario(BASE), "-o", self.folder / "out", "--seeds=2", *words, "--json")
         self.assertRegex(" ".join(valid(done, "compare")["caveats"]), "sparseloco wasn't tried .* sampled client")
 
