@@ -156,9 +156,11 @@ double bytes_of_rows(std::int64_t rows, std::int64_t across = 1) {
 }
 
 // Estimates the bytes that the full run writes in addition to the trial's files.
-double remaining_bytes(const scenarios::Scenario& scenario, const Assembly& parts, double events) {
-  const auto traced = static_cast<std::int64_t>(events * static_cast<double>(parts.plan.steps));
-  double bytes = bytes_of_rows<results::StepRow>(parts.plan.steps / parts.plan.record_every) +
+double remaining_bytes(const scenarios::Scenario& scenario, const Assembly& parts, double events,
+                       std::int64_t steps_done) {
+  const std::int64_t steps = parts.plan.steps - steps_done;
+  const auto traced = static_cast<std::int64_t>(events * static_cast<double>(steps));
+  double bytes = bytes_of_rows<results::StepRow>(steps / parts.plan.record_every) +
                  bytes_of_rows<results::EventRow>(traced);
   if (!parts.machine.learner) return bytes;
   const sim::ParameterLayout& layout = parts.machine.learner->layout();
@@ -231,8 +233,8 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
     result.seconds = reading + steps * gradients / learner->nodes() * turns * times.step +
                      seconds_of_evaluations(parts.plan, times) / workers;
     const std::int64_t checkpoint = std::max(need.nodes, need.scratch) + need.metrics / 2;
-    result.disk =
-        checkpoint + need.scratch + static_cast<std::int64_t>(remaining_bytes(scenario, parts, 0));
+    result.disk = checkpoint + need.scratch +
+                  static_cast<std::int64_t>(remaining_bytes(scenario, parts, 0, 0));
     return result;
   }
 
@@ -250,7 +252,7 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
     const double load = gradients / stopwatch.gradients(parts);
     result.seconds = reading + steps * load * stopwatch.step(times.averaged / workers) +
                      seconds_of_evaluations(parts.plan, times) / workers;
-    disk += remaining_bytes(scenario, parts, stopwatch.events());
+    disk += remaining_bytes(scenario, parts, stopwatch.events(), summary.steps_done);
   }
   result.disk = static_cast<std::int64_t>(disk);
   result.memory = std::max(result.memory, base::peak_memory());
