@@ -118,6 +118,7 @@ def test_every_method_ends_with_the_model_of_the_simulation_under_torchrun_also_
     print(errors)
     # Parameters of up to 1 are rounded in 23 steps. With 8 bits, that can move a value across the border between two
     # codes, which are 1/127 of a round's largest update of about 0.1 apart.
+    # SparseLoCo has such borders too, so its cases have few rounds, in which no value crosses one.
     assert {name: error for name, error in errors.items() if error > (2e-3 if "int8" in name else 3e-6)} == {}
 
 
