@@ -6,7 +6,7 @@ import warnings
 import pytest
 import torch
 from environment import IS_CURRENT
-from torch.utils._pytree import tree_leaves, tree_map_only
+from torch.utils import _pytree as pytree
 
 from consim._gradients.replay import Deviation, Replay
 from consim._gradients.tape import Tape
@@ -20,9 +20,9 @@ def step(operator, arguments, mode):
     """Returns the results and the gradients, of a loss that has no special values."""
     first, args, kwargs = arguments
     with mode:
-        results = [one for one in tree_leaves(operator(first, *args, **kwargs)) if isinstance(one, torch.Tensor)]
+        results = [one for one in pytree.tree_leaves(operator(first, *args, **kwargs)) if isinstance(one, torch.Tensor)]
         loss = sum((one * 0.7).sin().sum() for one in results if one.requires_grad)
-    inputs = [one for one in tree_leaves(arguments) if getattr(one, "requires_grad", False)]
+    inputs = [one for one in pytree.tree_leaves(arguments) if getattr(one, "requires_grad", False)]
     gradients = torch.autograd.grad(loss, inputs, allow_unused=True)
     return results + [one for one in gradients if one is not None]
 
@@ -31,14 +31,14 @@ def verdict(operator, sample):
     def copied(one):
         return one.detach().clone().requires_grad_(one.requires_grad)
 
-    arguments = tree_map_only(torch.Tensor, copied, (sample.input, sample.args, sample.kwargs))
+    arguments = pytree.tree_map_only(torch.Tensor, copied, (sample.input, sample.args, sample.kwargs))
     try:
         with Tape() as tape:
             results = step(operator, arguments, tape.watching())
         replay = Replay(tape, list(map(tape.place, results)), 1 << 30)
-        for one in (one for one in tree_leaves(arguments) if getattr(one, "requires_grad", False)):
+        for one in (one for one in pytree.tree_leaves(arguments) if getattr(one, "requires_grad", False)):
             one.data.mul_(0.9)
-        expected = step(operator, tree_map_only(torch.Tensor, copied, arguments), torch.enable_grad())
+        expected = step(operator, pytree.tree_map_only(torch.Tensor, copied, arguments), torch.enable_grad())
     except Exception:  # a worker would run it eagerly
         return "refused"
     try:
