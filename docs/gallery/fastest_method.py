@@ -49,7 +49,7 @@ for (gbits, ms), table in tables.items():
     ax.text(x, y - 0.22, " ≈ ".join(names), size=8.5, **ink)
 ax.set(xlabel="bandwidth [Gbit/s]", xticks=range(len(GBITS)), xticklabels=GBITS, xmargin=0)
 ax.set(ylabel="latency [ms]", yticks=range(len(LATENCIES_MS)), yticklabels=LATENCIES_MS, ymargin=0)
-ax.set_title("The method that gets there first, and its speedup over DDP", size="medium")
+ax.set_title("The method that gets there first, and its speedup over DDP (darker is larger)", size="medium")
 ax.grid(False)
 ax.spines[:].set_visible(False)
 ax.tick_params(length=0)

@@ -1,6 +1,6 @@
 // Completes the explanation of a result (analysis/explanation.h) with what needs its scenario:
 //
-// * the time that is paid once, for the all-reduce with which some algorithms begin;
+// * the time that is paid once, such as for FedAvg's first download;
 // * whether a slow network starves an asynchronous algorithm, whose nodes never wait for it;
 // * optionally, the time of the run without each of its largest causes (remedies.h).
 //

@@ -34,7 +34,7 @@ SHELL_BLOCKS = {
 }
 # Likewise for `python` blocks.
 PYTHON_BLOCKS = {
-    "README": (2, "tests/python/test_documentation.py"),
+    "README": (5, "tests/python/test_documentation.py", "tests/python/test_probe.py"),
     "adding-an-algorithm": (9, "tests/python/test_documentation.py", "tests/install/test_own_algorithm.py"),
     "checkpoints": (1, "tests/python/test_documentation.py"),
     "consensus-study": (1, "tests/python/test_documentation.py"),
@@ -66,6 +66,7 @@ ELSEWHERE = {
     "/usr/bin/python3 -m venv --system-site-packages DIR": "tests/packaging/wheel",
     "consim list algorithms FILE": "tests/install/test_own_algorithm.py",
     "python3 phones.py >> mine.toml": "tests/apps/test_phones.py",
+    "torchrun --standalone --nproc-per-node 4 train.py": "tests/python/test_probe.py",
     "cd docs/gallery": "tests/python/test_gallery.py",
     "python3 spectral_gap.py": "tests/python/test_gallery.py",
     "consim launch cluster.toml train.py *": "tests/python/test_launch_command.py",
@@ -81,7 +82,6 @@ NOT_RUN = {
         "conda create *",
         "conda activate *",
         "pip install sentencepiece",
-        "pip install --no-deps",
     ),
     "compiles for many minutes": ("./dev quickstart", "./dev gpu", "./dev package", "./dev fuzz", "pip install ."),
     "needs what ./dev gpu or ./dev package builds": (
@@ -125,7 +125,7 @@ SHRUNK = {
     " --set workload.vocabulary=300 --set workload.model.width=8 --set workload.tokenised=false",
     r"batch \S+/(non-iid|compression).toml": r"\g<0> --only dsgd,seed=1 --set run.steps=4" + DIGITS,
     r"batch \S+/(low-communication|time-to-loss).toml": r"\g<0> --only local_sgd",
-    r"train\.en\.gz": "train.en --set run.steps=4 --set workload.batch_size=2",
+    r"\$CAPTIONS": "$PWD/train.en --set run.steps=4 --set workload.batch_size=2",
     r"test_loss<=1\.8": "test_loss<=9",
     r"karate --mixing fastest": "path:n=6 --mixing fastest",
     r"^mpirun": "mpirun --allow-run-as-root",
@@ -157,11 +157,11 @@ SHOWN = {
     "tutorial": {"ring.toml": ("toml", 0), "graphs.toml": ("toml", 1)},
 }
 
-# Pages whose commands must give no notes but those with these beginnings.
-QUIET = {"README": ("NCCL's times were checked up to 5 ms",), "tutorial": (), "federated": (), "timing": ()}
+# Pages whose commands must give no notes.
+QUIET = {"tutorial", "federated", "timing"}
 
 # Only such commands are run, so that a new one never installs or builds something unasked.
-RUNNABLE = re.compile(r"(mpirun .*|for .*; do )?consim |python3 docs/\S+\.py |flock |export PATH=")
+RUNNABLE = re.compile(r"(mpirun .*|for .*; do )?consim |python3 docs/\S+\.py |flock |export [A-Z]+=")
 # A sentence that only names a subcommand or an option: --help must know it.
 MENTION = re.compile(r"consim ([a-z]+)(?: (-[a-z-]+)(?: [A-Z]+)?)?")
 
@@ -227,7 +227,7 @@ class Pages(program.ProgramTest):
             (self.folder / "page.py").write_text("\n".join(blocks(PAGES[name], "python")))
             self.shell("python3 page.py")
         if name in QUIET:
-            self.assertEqual([note for note in self.notes if not note.startswith(QUIET[name])], [])
+            self.assertEqual(self.notes, [])
 
 
 for page in PAGES:
@@ -260,13 +260,14 @@ class Lists(unittest.TestCase):
 
 
 class Readme(unittest.TestCase):
-    def test_its_outputs_are_those_of_the_guides(self):
-        self.assertIn(re.search(r"(?m)(^>.*\n)+", PAGES["README"])[0], PAGES["compare"])
-        points = float(re.search(r"In phase 0, uncontrolled gossip is harmful \(-(\S+)", PAGES["consensus-study"])[1])
-        self.assertIn(f"gossip costs {points:.1f} points", PAGES["README"])
-
     def test_it_counts_the_algorithms(self):
         self.assertIn(f"[{len(re.findall('(?m)^## `', FORMULAS))} algorithms]", PAGES["README"])
+
+
+class Benchmarks(unittest.TestCase):
+    def test_the_captions_are_a_file_that_is_fetched(self):
+        name = re.search(r"CAPTIONS=\S+/multi30k/(\S+)", PAGES["benchmarks"])[1]
+        self.assertIn(f'{{"{name}", ', (TOP / "models/datasets/multi30k.cpp").read_text())
 
 
 class Explain(unittest.TestCase):

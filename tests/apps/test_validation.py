@@ -64,6 +64,13 @@ class Validation(program.ProgramTest):
         for said, true in zip(numbers, measured, strict=True):
             self.assertAlmostEqual(said, true, delta=0.51)
 
+    def test_the_worst_errors_are_stated(self):
+        factors = {one: 100 / (100 - max(self.differences(one))) for one in TABLES if one.parent.name != SLOW}
+        worst = f"{factors.pop(FOLDER / 'study/hours.csv'):.1f} times"
+        self.assertIn(f"up to {max(factors.values()):.1f} times", PAGE.read_text())
+        self.assertIn(worst, PAGE.read_text())
+        self.assertIn(worst, (PAGE.parents[1] / "README.md").read_text())
+
     def test_the_reference_study_is_consistent(self):
         study = FOLDER / "study.toml"
         done = self.run_ok("calibrate", study, "--measured", study.with_suffix("") / "hours.csv", "--fit",

@@ -148,7 +148,7 @@ class Documentation(unittest.TestCase):
 
     def test_the_readme_runs(self):
         with self.assert_notes():
-            names = run_examples(DOCS.parent / "README.md", {})
+            names = run_examples(DOCS.parent / "README.md", {}, "Simulate an algorithm")
         readme = (DOCS.parent / "README.md").read_text(encoding="utf-8")
         shown = re.findall(r"about (\d+) % in (\d+) simulated seconds", readme)
         for result, (percent, seconds) in zip((names["result"], names["mine"]), shown, strict=True):

@@ -99,3 +99,22 @@ def test_the_tutorial_runs_on_one_machine():
     assert ": consim export methods/recommended.toml --pytorch method.py\n" in output
     launched, real = (float(one) for one in re.findall(r"(\S+) % after", output))
     assert min(launched, real) > 50  # chance is 10 %
+
+
+@launches
+def test_the_readme_leads_from_a_cluster_to_a_training():
+    page = (TOP / "README.md").read_text(encoding="utf-8")
+    for name, text in zip(("task", "choose", "train"), re.findall(r"(?s)```python\n(.*?)```", page), strict=False):
+        pathlib.Path(f"{name}.py").write_text(text)
+    chosen = subprocess.run([sys.executable, "choose.py"], check=True, capture_output=True, text=True)
+    assert "Warning" not in chosen.stderr
+    found = (re.search(rf"{words} (\S+) s", chosen.stdout)[1] for words in ("steps and", "gets there after"))
+    for seconds, shown in zip(found, re.findall(r"needs (\S+) s\b", page), strict=True):
+        # PyTorch's rounding differs between CPUs. That can move a run to the next length, which is 25 % longer.
+        assert float(seconds) == pytest.approx(float(shown), rel=0.25)
+    options = re.search(r"(?m)^torchrun ([^#]*)", page)[1].split()
+    torchrun = [sys.executable, "-m", "torch.distributed.run", "--local-addr=127.0.0.1"]
+    trained = subprocess.run([*torchrun, *options], check=True, stdout=subprocess.PIPE, text=True).stdout
+    target = float(re.search(r"test accuracy of (\S+) %", chosen.stdout)[1]) - 1
+    accuracy = float(re.search(r"tensor\((.*?)\)", trained)[1])
+    assert 100 * accuracy > target - 2  # seeds differ by half a point, and the loop samples with replacement

@@ -236,8 +236,9 @@ def examples_run_one_after_the_other():
     sys.argv[1:] = []
     for is_on_gpu in (False, True):
         with contextlib.chdir(tempfile.mkdtemp(dir=".")):
-            for page in (DOCS.parent / "README.md", DOCS / "tutorial-python.md"):
-                names = run_examples(page, {})
+            readme = DOCS.parent / "README.md"
+            for page, section in ((readme, "Simulate an algorithm"), (DOCS / "tutorial-python.md", None)):
+                names = run_examples(page, {}, section)
                 assert names["result"].evaluations.test_accuracy.iloc[-1] > 0.9
             assert len(names["table"]) == 4 and not names["sweep"].failures
             assert torch.cuda.is_initialized() == is_on_gpu
