@@ -126,7 +126,7 @@ SHRUNK = {
     r"batch \S+/(non-iid|compression).toml": r"\g<0> --only dsgd,seed=1 --set run.steps=4" + DIGITS,
     r"batch \S+/(low-communication|time-to-loss).toml": r"\g<0> --only local_sgd",
     r"\$CAPTIONS": "$PWD/train.en --set run.steps=4 --set workload.batch_size=2",
-    r"test_loss<=1\.8": "test_loss<=9",
+    r"test_loss<=1\.74": "test_loss<=9",
     r"karate --mixing fastest": "path:n=6 --mixing fastest",
     r"^mpirun": "mpirun --allow-run-as-root",
     r"sleep 60": "true",
