@@ -54,6 +54,7 @@ def measure(step: Callable[[], object] | None = None, output: str | os.PathLike[
         found["step"] = _gathered(_step_time(step))
     if dist.get_rank() == 0:
         pathlib.Path(output).write_text(json.dumps(found) + "\n")
+        print(f"Wrote {output}. To describe this cluster: consim calibrate {output}")
 
 
 def _device() -> torch.device:

@@ -66,7 +66,7 @@ ELSEWHERE = {
     "/usr/bin/python3 -m venv --system-site-packages DIR": "tests/packaging/wheel",
     "consim list algorithms FILE": "tests/install/test_own_algorithm.py",
     "python3 phones.py >> mine.toml": "tests/apps/test_phones.py",
-    "torchrun --standalone --nproc-per-node 4 train.py": "tests/python/test_probe.py",
+    "torchrun --standalone --nproc-per-node 4 loop.py": "tests/python/test_probe.py",
     "cd docs/gallery": "tests/python/test_gallery.py",
     "python3 spectral_gap.py": "tests/python/test_gallery.py",
     "consim launch cluster.toml train.py *": "tests/python/test_launch_command.py",

@@ -83,9 +83,9 @@ def test_another_file_is_rejected(text):
 @launches
 def test_the_tutorial_runs_on_one_machine():
     page = (TOP / "docs/tutorial-cluster.md").read_text(encoding="utf-8").replace('"steps": 120', '"steps": 20')
-    page = page.replace('output_dir="methods"', 'output_dir="methods", lengths=[1], rates=[0.2], seeds=2')
+    page = page.replace("resume=True", "resume=True, lengths=[1], rates=[0.2], seeds=2")
     for name, text in zip(
-        ("task", "measure", "choose", "train"), re.findall(r"(?s)```python\n(.*?)```", page), strict=True
+        ("task", "measure", "choose", "fastest"), re.findall(r"(?s)```python\n(.*?)```", page), strict=True
     ):
         pathlib.Path(f"{name}.py").write_text(text)
     local = "-m torch.distributed.run --local-addr=127.0.0.1 --nproc-per-node=4 --rdzv-backend c10d --rdzv-endpoint"
@@ -96,7 +96,7 @@ def test_the_tutorial_runs_on_one_machine():
             line = re.sub(f"^{start}", words, line)
         output += subprocess.run([sys.executable, *line.split()], check=True, stdout=subprocess.PIPE, text=True).stdout
     print(output)
-    assert ": consim export methods/recommended.toml --pytorch method.py\n" in output
+    assert ": consim export measured/recommended.toml --pytorch method.py\n" in output
     launched, real = (float(one) for one in re.findall(r"(\S+) % after", output))
     assert min(launched, real) > 50  # chance is 10 %
 
@@ -104,7 +104,7 @@ def test_the_tutorial_runs_on_one_machine():
 @launches
 def test_the_readme_leads_from_a_cluster_to_a_training():
     page = (TOP / "README.md").read_text(encoding="utf-8")
-    for name, text in zip(("task", "choose", "train"), re.findall(r"(?s)```python\n(.*?)```", page), strict=False):
+    for name, text in zip(("task", "choose", "loop"), re.findall(r"(?s)```python\n(.*?)```", page), strict=False):
         pathlib.Path(f"{name}.py").write_text(text)
     chosen = subprocess.run([sys.executable, "choose.py"], check=True, capture_output=True, text=True)
     assert "Warning" not in chosen.stderr
