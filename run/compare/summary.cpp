@@ -42,10 +42,10 @@ Lines to_target(const ComparisonFindings& found) {
   const std::string& name = baseline.method().name;
   const bool accumulates = baseline.setting.variant().accumulation > 1;
   Lines sentences = {fmt::format(
-      "Tuned, {} reaches a {} of {} in {} steps. The target is to be worse by at most {}. Its own "
-      "fastest run gets there after {} s{}.",
+      "Tuned, {} reaches a {} of {} in {} steps. The target is to be worse by at most {}. The "
+      "fastest run of {} gets there after {} s{}.",
       name, metric_name(answer), with_unit(answer, answer.reference.value),
-      answer.reference.steps(), tolerance_text(answer), cell_text(baseline.cost.seconds),
+      answer.reference.steps(), tolerance_text(answer), name, cell_text(baseline.cost.seconds),
       accumulates ? ", with " + tuned_text(baseline.setting) : "")};
   if (best.status == MethodStatus::kTie)
     sentences.push_back(fmt::format(

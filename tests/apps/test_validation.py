@@ -31,10 +31,13 @@ def within(differences, part):
 
 
 class Validation(program.ProgramTest):
+    def signed(self, measured):
+        done = self.run_ok("calibrate", measured.parent.with_suffix(".toml"), "--measured", measured, "--json")
+        return json.loads(done.stdout)["differences"]
+
     def differences(self, measured):
         """Absolute ones in percent."""
-        done = self.run_ok("calibrate", measured.parent.with_suffix(".toml"), "--measured", measured, "--json")
-        return [100 * abs(one) for one in json.loads(done.stdout)["differences"]]
+        return [100 * abs(one) for one in self.signed(measured)]
 
     def test_the_page_is_true(self):
         rows = re.findall(r"^\| \[`(.+?)`\].*?\| (\d+) \| (\d+) % \| (\d+) % \|", PAGE.read_text(), re.MULTILINE)
@@ -65,7 +68,9 @@ class Validation(program.ProgramTest):
             self.assertAlmostEqual(said, true, delta=0.51)
 
     def test_the_worst_errors_are_stated(self):
-        factors = {one: 100 / (100 - max(self.differences(one))) for one in TABLES if one.parent.name != SLOW}
+        signed = {one: self.signed(one) for one in TABLES if one.parent.name != SLOW}
+        factors = {one: 1 / (1 + min(found)) for one, found in signed.items()}
+        self.assertLess(1 + max(map(max, signed.values())), 2)  # no prediction is that much too slow
         worst = f"{factors.pop(FOLDER / 'study/hours.csv'):.1f} times"
         self.assertIn(f"up to {max(factors.values()):.1f} times", PAGE.read_text())
         self.assertIn(worst, PAGE.read_text())

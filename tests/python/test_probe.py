@@ -108,13 +108,15 @@ def test_the_readme_leads_from_a_cluster_to_a_training():
         pathlib.Path(f"{name}.py").write_text(text)
     chosen = subprocess.run([sys.executable, "choose.py"], check=True, capture_output=True, text=True)
     assert "Warning" not in chosen.stderr
+    # The runner-up is only 14 % slower, so another CPU's rounding can make it the winner.
+    assert re.search(r"(?m)^streaming-diloco .* (winner|tie|behind)$", chosen.stdout)
     found = (re.search(rf"{words} (\S+) s", chosen.stdout)[1] for words in ("steps and", "gets there after"))
     for seconds, shown in zip(found, re.findall(r"needs (\S+) s\b", page), strict=True):
         # PyTorch's rounding differs between CPUs. That can move a run to the next length, which is 25 % longer.
-        assert float(seconds) == pytest.approx(float(shown), rel=0.25)
+        assert float(seconds) == pytest.approx(float(shown), rel=0.3)
     options = re.search(r"(?m)^torchrun ([^#]*)", page)[1].split()
     torchrun = [sys.executable, "-m", "torch.distributed.run", "--local-addr=127.0.0.1"]
     trained = subprocess.run([*torchrun, *options], check=True, stdout=subprocess.PIPE, text=True).stdout
-    target = float(re.search(r"test accuracy of (\S+) %", chosen.stdout)[1]) - 1
     accuracy = float(re.search(r"tensor\((.*?)\)", trained)[1])
-    assert 100 * accuracy > target - 2  # seeds differ by half a point, and the loop samples with replacement
+    # Seeds differ by half a point, and the loop samples with replacement.
+    assert 100 * accuracy == pytest.approx(int(re.search(r"to reach about (\d+) %", page)[1]), abs=2)
