@@ -24,7 +24,7 @@ POINTS = {
     "phase-lengths.toml": 27,
     "tenth.toml": 10,
     "reduced.toml": 12,
-    "translation-rates.toml": 16,
+    "translation-rates.toml": 19,
     "variants/adaptive.toml": 15,
     "variants/cosine.toml": 12,
     "variants/local-estimator.toml": 12,
