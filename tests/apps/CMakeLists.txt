@@ -118,6 +118,8 @@ if(CONSIM_TORCH)
     "CONSIM_STOPPING_MODULE=$<TARGET_FILE:consim_test_stopping_module>" "CONSIM_REAL_MODULE=$<TARGET_FILE:consim_models_torch>")
   consim_add_program_test(evaluate training)
   consim_add_program_test(manual_commands training)
+  math(EXPR timeout "3 * ${CONSIM_TEST_TIMEOUT}")  # the comparisons of the guide alone take six minutes of a core
+  set_tests_properties(manual_commands PROPERTIES TIMEOUT ${timeout})
   consim_add_program_test(own_data training)
   consim_add_program_test(own_networks training)
   consim_add_program_test(partitions training)
