@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 4.4)
 # A release has a version X.Y.Z, and the revisions that lead to it have X.Y.Z.dev0. project() takes only the numbers.
-set(CONSIM_VERSION 0.3.0.dev0)
+set(CONSIM_VERSION 0.3.0)
 string(REGEX REPLACE "\\.dev0$" "" consim_release ${CONSIM_VERSION})
 project(consim VERSION ${consim_release} LANGUAGES NONE
         DESCRIPTION "Discrete-event simulation and analysis of decentralized deep learning")

@@ -3,7 +3,7 @@
 schema_version: 1
 
 context:
-  version: 0.3.0.dev0
+  version: 0.3.0
 
 package:
   name: consim

@@ -52,7 +52,7 @@ struct AlgorithmLibrary {
 
 /// The version of these headers. Raise the number when the layout of a type that rule libraries use
 /// changes between two releases.
-inline constexpr const char* kRuleInterface = "0.3.0.dev0 with rule interface 7";
+inline constexpr const char* kRuleInterface = "0.3.0 with rule interface 7";
 
 /// Returns that version, which CONSIM_ALGORITHM exports. It is hidden, so that a library reports
 /// its own version instead of that of the program that loads it.
