@@ -87,7 +87,13 @@ class Translation(unittest.TestCase):
     def test_the_page_has_the_paired_differences(self):
         for better, worse in ((self.control, self.ring), (self.ddp, self.control)):
             gains = numpy.subtract(better["values"], worse["values"])
-            self.assertIn(f"{gains.mean():.1f} ± {stats.t.ppf(0.975, 2) * stats.sem(gains):.1f} points", PAGE)
+            margin = stats.t.ppf(0.975, len(gains) - 1) * stats.sem(gains)
+            self.assertIn(f"{gains.mean():.1f} ± {margin:.1f} points", PAGE)
+
+    def test_the_page_has_the_verdicts(self):
+        verdicts = [verdict for _, verdict in judged([self.ring, self.control], self.baseline, 1)]
+        self.assertEqual([*verdicts, self.ddp["verdict"]], ["undecided"] * 3)
+        self.assertIn("all verdicts against the baseline undecided", PAGE)
 
 
 class Summary(program.ProgramTest):
